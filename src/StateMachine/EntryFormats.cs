@@ -145,6 +145,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfSubscriptionInfo = 6;
 
+    /// <summary>The oldest format that saves a subscription's progress as <see cref="ProgressPart.Delta"/>.</summary>
+    public const byte OfProgressDeltas = 6;
+
     /// <summary>The oldest format that has keys longer than <see cref="FieldLimits.MaximumKeyLength"/>.</summary>
     public const byte OfLongKeys = 4;
 

@@ -118,7 +118,7 @@ internal interface IRowChanges
     /// </summary>
     long IdOffset { get; set; }
 
-    /// <summary>Replaces a record of a subscription; null removes it.</summary>
+    /// <summary>Replaces a record of a subscription, or adds a delta; null removes the record.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 
     /// <summary>Appends a transaction's record to the change log.</summary>

@@ -61,8 +61,14 @@ public interface IRowReader : IDisposable
     /// </summary>
     byte[] ReadNote(ReadOnlySpan<byte> name) => [];
 
-    /// <summary>Reads a part of a subscription's saved delivery progress; null when there is none.</summary>
+    /// <summary>
+    /// Reads a part of a subscription's saved delivery progress; null when there is none. The position has its deltas
+    /// applied.
+    /// </summary>
     ProgressRecord? ProgressOf(string name, ProgressPart part) => null;
+
+    /// <summary>Reads the deltas that are stored after a subscription's position, oldest first.</summary>
+    IEnumerable<ProgressRecord> ProgressDeltasOf(string name) => [];
 
     /// <summary>
     /// The rows and bytes that a table has now. It costs one lookup, because every change updates the totals.

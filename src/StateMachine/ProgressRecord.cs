@@ -8,11 +8,14 @@ public enum ProgressPart : byte
     /// <summary>No record: the operation only checks who may write.</summary>
     None = 0,
 
-    /// <summary>The subscription's delivery position.</summary>
+    /// <summary>The subscription's delivery position. Replacing or removing it removes its deltas.</summary>
     Position = 1,
 
     /// <summary>The secrets of its webhook.</summary>
     Secrets = 2,
+
+    /// <summary>A change of the position. It replaces no record, but is stored after the earlier deltas.</summary>
+    Delta = 3,
 }
 
 /// <summary>
@@ -29,7 +32,7 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
     private const byte Format = 1;
     private const int HeadLength = 1 + 8 + 8;
 
-    /// <summary>The parts that have records.</summary>
+    /// <summary>The parts that can be read. The position includes its deltas.</summary>
     public static ReadOnlySpan<ProgressPart> Parts => [ProgressPart.Position, ProgressPart.Secrets];
 
     /// <summary>Decodes a record.</summary>

@@ -7,7 +7,7 @@ public abstract partial record Operation
 {
     /// <summary>
     /// Replaces one of the records that a subscription stores outside the rows, such as its position or its webhook's
-    /// secrets. This creates no revision.
+    /// secrets, or adds a delta to its position. This creates no revision.
     /// </summary>
     /// <param name="Name">The subscription.</param>
     /// <param name="Part">Which record; none to only check the term and the definition.</param>
@@ -32,7 +32,8 @@ public abstract partial record Operation
 
         internal override string Label => "save-progress";
 
-        internal override byte Format => EntryFormats.OfSubscriptions;
+        internal override byte Format =>
+            Part == ProgressPart.Delta ? EntryFormats.OfProgressDeltas : EntryFormats.OfSubscriptions;
 
         /// <summary>Its record is outside the rows, so a full disk does not reject it like a put.</summary>
         internal override bool Grows => false;
@@ -44,8 +45,8 @@ public abstract partial record Operation
         {
             var name = reader.Text(FieldLimits.MaximumKeyLength, "name");
             var part = (ProgressPart)reader.U8("part");
-            // Secrets is the highest part.
-            reader.Require(name.Length > 0 && part <= ProgressPart.Secrets, "name or part is unknown");
+            // Delta is the highest part.
+            reader.Require(name.Length > 0 && part <= ProgressPart.Delta, "name or part is unknown");
             var term = reader.I64("term");
             var definition = reader.I64("definition");
             return new SaveProgress(name, part, reader.LongBytes("content"), term, definition);

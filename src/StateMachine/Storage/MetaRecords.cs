@@ -15,6 +15,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// "count:", "tally:" = the index that counts rows: see <see cref="CountRun"/>
 /// "note:", name = see <see cref="Notes"/>
 /// "progress:", part:u8, subscription = its progress: see <see cref="ProgressRecord"/>
+/// "progress:", 3, number:u32, subscription = a delta of its position, from number 1 on; under 0, their count:u32
 /// "journal" = offset:i64 of the next step of the <see cref="EntryJournal"/>; only while an entry is partly written
 /// "sizes" = format:u8 (1), revision:i64 up to which the "size:" records are up to date
 /// </code>
@@ -51,6 +52,15 @@ internal static class MetaRecords
 
     public static byte[] ProgressKey(string name, ProgressPart part) =>
         [.. "progress:"u8, (byte)part, .. System.Text.Encoding.UTF8.GetBytes(name)];
+
+    public static byte[] DeltaKey(string name, uint number)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(uint)];
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes, number);
+        return [.. "progress:"u8, (byte)ProgressPart.Delta, .. bytes, .. System.Text.Encoding.UTF8.GetBytes(name)];
+    }
+
+    public static byte[] DeltaCountKey(string name) => DeltaKey(name, number: 0);
 
     public static byte[] ClearedKey(long revision)
     {

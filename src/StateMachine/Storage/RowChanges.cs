@@ -295,6 +295,7 @@ internal sealed partial class RowChanges(
         _pending.Clear();
         _fetched.Clear();
         _leases.Clear();
+        _deltaCounts.Clear();
         _arena.Reset();
     }
 

@@ -37,9 +37,10 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     /// <summary>A placeholder for the revision of the definition that the same transaction writes.</summary>
     public const long ThisRevision = -1;
 
+    internal const int MaxReasonLength = 4096;
+
     private const byte Format = 1;
     private const byte FormatWithParked = 2;
-    private const int MaxReasonLength = 4096;
 
     /// <summary>
     /// The progress after a restore that can't determine it. No history has revision 0, so the subscription counts as
@@ -133,6 +134,12 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
             WriteParked(writer);
         }
 
+        WriteOpen(writer);
+        return writer.End();
+    }
+
+    internal void WriteOpen(ByteWriter writer)
+    {
         // Each revision is written as the difference from the one before, and the dead letter flag as the lowest bit of
         // the attempts. That keeps the numbers short.
         var revision = 0L;
@@ -146,11 +153,9 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
             WriteVarint(writer, open.Returned);
             revision = open.Place.Revision;
         }
-
-        return writer.End();
     }
 
-    private void WriteParked(ByteWriter writer)
+    internal void WriteParked(ByteWriter writer)
     {
         writer.I64((long)LaneRule);
         WriteVarint(writer, Parked.Length);
@@ -162,7 +167,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         }
     }
 
-    private static ImmutableArray<ParkedLane> ReadParked(ref SpanReader reader)
+    internal static ImmutableArray<ParkedLane> ReadParked(ref SpanReader reader)
     {
         var lanes = ImmutableArray.CreateBuilder<ParkedLane>();
         for (var left = ReadVarint(ref reader); left > 0; left--)
@@ -174,7 +179,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         return lanes.ToImmutable();
     }
 
-    private static ImmutableArray<OpenEvent> ReadOpen(ref SpanReader reader)
+    internal static ImmutableArray<OpenEvent> ReadOpen(ref SpanReader reader)
     {
         var events = ImmutableArray.CreateBuilder<OpenEvent>();
         var revision = 0L;
@@ -195,7 +200,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     }
 
     /// <summary>Writes 7 bits in each byte, the lowest first. The top bit says that another byte follows.</summary>
-    private static void WriteVarint(ByteWriter writer, long number)
+    internal static void WriteVarint(ByteWriter writer, long number)
     {
         var rest = (ulong)number;
         for (; rest >= 0x80; rest >>= 7)
@@ -206,7 +211,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         writer.U8((byte)rest);
     }
 
-    private static long ReadVarint(ref SpanReader reader)
+    internal static long ReadVarint(ref SpanReader reader)
     {
         var number = 0L;
         for (var shift = 0; ; shift += 7)

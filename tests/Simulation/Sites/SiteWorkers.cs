@@ -15,6 +15,12 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     /// <summary>For each event, until when a worker certainly has it.</summary>
     private readonly Dictionary<SharedWrite, TimeSpan> _claimedUntil = [];
 
+    /// <summary>For each event, when a worker learned that it was settled as done.</summary>
+    private readonly Dictionary<SharedWrite, TimeSpan> _settledAt = [];
+
+    /// <summary>Whether a node of the site was seen with progress that is stored as deltas.</summary>
+    public bool HasSeenDeltas { get; private set; }
+
     /// <summary>The puts that must be delivered here.</summary>
     private IEnumerable<SharedWrite> Due =>
         history
@@ -62,7 +68,15 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
         var done = string.Join(',', fails[false].Select(one => $"\"{one.Id}\""));
         var again = string.Join(',', fails[true].Select(one => $$"""{"id":"{{one.Id}}"}"""));
         var json = $$"""{"claim":{{reply.Json["claim"]}},"done":[{{done}}],"again":[{{again}}]}""";
-        await sites.SendAsync(site, "POST", $"{Path}/settle", json);
+        if ((await sites.SendAsync(site, "POST", $"{Path}/settle", json)).IsDone)
+        {
+            foreach (var write in fails[false].Select(one => one.Write).OfType<SharedWrite>())
+            {
+                _ = _settledAt.TryAdd(write, world.Now);
+            }
+
+            HasSeenDeltas = HasSeenDeltas || site.Nodes.Exists(HasDeltas);
+        }
     }
 
     /// <summary>Works until every put of this site was done.</summary>
@@ -77,6 +91,12 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
                 : null;
         });
 
+    private static bool HasDeltas(SiteNode node)
+    {
+        using var rows = node.Store.Read();
+        return rows.ProgressDeltasOf("jobs").Any();
+    }
+
     private (string Id, SharedWrite? Write) Judge(JsonNode taken, TimeSpan start)
     {
         var id = (string)taken["id"]!;
@@ -89,6 +109,7 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
         world.Require(write.Site == site, $"{site} delivers {write}: {taken.ToJsonString()}");
         world.Require(_ids.TryAdd(write, id) || _ids[write] == id, $"{site} delivers under a second id: {write}");
         world.Require(_claimedUntil.GetValueOrDefault(write) <= world.Now, $"two workers have {write}");
+        world.Require(_settledAt.GetValueOrDefault(write, start) >= start, $"{site} delivers the settled {write}");
         _claimedUntil[write] = start + _claimTime;
         var before = Due.Where(one => one.Key == write.Key && one.CommittedAt < write.CommittedAt);
         if (before.FirstOrDefault(one => !_done.Contains(one)) is { } earlier)

@@ -54,6 +54,7 @@ internal static class SitesRun
         await faults.RunAsync(_faultTime);
         await faults.SettleAsync();
         await Task.WhenAll(workers.Select(one => one.FinishAsync()));
+        world.Require(workers.Exists(one => one.HasSeenDeltas), "no subscription has saved a delta");
         await world.UntilAsync(audit.FindTombstone);
         await audit.RunAsync();
     }

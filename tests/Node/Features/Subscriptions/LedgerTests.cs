@@ -1,5 +1,4 @@
 using RaftCluster.Node.Features.Subscriptions;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 using RaftCluster.Tests.Node.Core.Leases;
 
@@ -184,6 +183,7 @@ public sealed class LedgerTests
         var lanes = Enumerable.Range(0, 300).Select(_ => (ulong)random.Next(12)).ToArray();
         var (ledger, done) = (Filled(definition, lanes), new List<long>());
         var held = new List<(long Claim, EventPosition Place)>();
+        var saved = new SavedProgress(ledger);
         for (var steps = 0; done.Count < lanes.Length; steps++)
         {
             Assert.InRange(steps, 0, 100_000);
@@ -197,10 +197,11 @@ public sealed class LedgerTests
                 done.AddRange(verdict.IsDone ? [chosen.Place.Revision] : []);
             }
 
+            saved.Save();
             if (random.Next(10) == 0)
             {
-                var saved = ledger.ToProgress(new HashSet<PendingEvent>()).ToArray();
-                ledger = Filled(definition, SubscriptionProgress.Read(new ProgressRecord(1, 1, saved)), lanes);
+                ledger = Filled(definition, saved.Read(), lanes);
+                saved = new SavedProgress(ledger);
                 ledger.Resume();
             }
         }

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 using RaftCluster.Tests.Node.Core.Leases;
 
@@ -67,7 +66,9 @@ public sealed class WindowBudgetTests
             windows,
             window =>
             {
-                var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsLettersOpen: false);
+                var progress = window
+                    .TakeDelta(1, isSnapshot: true, new HashSet<PendingEvent>(), keepsLettersOpen: false)
+                    .ToProgress();
                 Assert.Equal((true, progress.Reached.Revision - 1), (window.IsLoaded, progress.Open.Length + 0L));
                 Assert.NotEqual(0, window.Lanes.Ready);
             }
@@ -85,6 +86,7 @@ public sealed class WindowBudgetTests
         var pool = new MemoryBudget("windows", 128 << 10);
         var budget = new WindowBudget(pool);
         var ledger = new Ledger(definition, _start, time, budget);
+        var saved = new SavedProgress(ledger);
         var (done, parkings) = (new List<long>(), 0);
         for (var steps = 0; done.Count < lanes.Length; steps++)
         {
@@ -105,12 +107,13 @@ public sealed class WindowBudgetTests
             Assert.Null(ledger.Settle(claim, verdicts, out _));
             done.AddRange(verdicts.Where(one => one.IsDone).Select(one => one.Position.Revision));
             events.ForEach(one => one.Attempts = Math.Min(one.Attempts, 1));
+            saved.Save();
             if (random.Next(20) == 0)
             {
-                var saved = new ProgressRecord(1, 1, ledger.ToProgress(new HashSet<PendingEvent>()).ToArray());
                 budget.Dispose();
                 budget = new WindowBudget(pool);
-                ledger = new Ledger(definition, SubscriptionProgress.Read(saved), time, budget);
+                ledger = new Ledger(definition, saved.Read(), time, budget);
+                saved = new SavedProgress(ledger);
             }
         }
 
@@ -132,7 +135,7 @@ public sealed class WindowBudgetTests
     }
 
     /// <summary>Reads a slice for the parked lanes, and one for all.</summary>
-    private static void Read(EventWindow window, ulong[] lanes, int slice)
+    internal static void Read(EventWindow window, ulong[] lanes, int slice)
     {
         _ = window.Parked.IsRefilling ? null : window.BeginRefill();
         for (var left = slice; left > 0 && window is { IsFull: false, Parked.IsRefilling: true }; left--)

@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// then "reached 6, open 2 and 4". A new leader reads from 2 on, skips 3 and 5, and adds new events from 6 on.
 /// </para>
 /// </remarks>
-internal sealed class EventWindow
+internal sealed partial class EventWindow
 {
     /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
     public const int MaxEvents = 10_000;
@@ -34,7 +34,7 @@ internal sealed class EventWindow
     /// </summary>
     public const int LaneEvents = 1000;
 
-    private const int ParkedLaneBytes = 64;
+    private const int ParkedLaneBytes = 128;
 
     /// <summary>With this many ready events, no more need to be read.</summary>
     private const int EnoughReady = 2000;
@@ -67,6 +67,7 @@ internal sealed class EventWindow
     {
         _budget = budget;
         _laneRule = laneRule;
+        Lanes = new Lanes(MarkChanged);
         _readUpTo = _savedUpTo = saved.Reached;
         foreach (var (lane, from) in saved.Parked)
         {
@@ -87,7 +88,7 @@ internal sealed class EventWindow
     }
 
     /// <summary>The queues of the events, which decide what can be handed out.</summary>
-    public Lanes Lanes { get; } = new();
+    public Lanes Lanes { get; }
 
     /// <summary>The parked lanes, each with the position from which it must be read again.</summary>
     public ParkedLanes Parked { get; } = new();
@@ -128,11 +129,7 @@ internal sealed class EventWindow
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
 
     /// <summary>The oldest revision that is still needed: by the oldest change, the reader, or a parked lane.</summary>
-    public long Next =>
-        Parked.All.Aggregate(
-            (Oldest?.Position ?? _readUpTo).Revision,
-            static (oldest, lane) => Math.Min(oldest, lane.From.Revision)
-        );
+    public long Next => Math.Min((Oldest?.Position ?? _readUpTo).Revision, Parked.OldestRevision);
 
     private bool IsAtLimit =>
         _changes.Count >= MaxEvents || Bytes >= MaxBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
@@ -271,6 +268,8 @@ internal sealed class EventWindow
         {
             Lanes.MakeLetter(pending);
             _letters.Add(pending.Position, pending);
+            _ = _unlisted.Remove(pending.Position);
+            MarkChanged(pending);
             Parked.OnLeft(pending.Metadata!.Lane);
         }
     }
@@ -281,13 +280,6 @@ internal sealed class EventWindow
         Lanes.Set(pending, claim, due: 0);
         IncludeInProgress(pending);
     }
-
-    /// <summary>
-    /// Includes an event in the saved progress from now on, because reading it again would lose its state. Letters are
-    /// always included.
-    /// </summary>
-    public void IncludeInProgress(PendingEvent pending) =>
-        _savedUpTo = pending.IsLetter ? _savedUpTo : EventPosition.Max(_savedUpTo, pending.Position.Next);
 
     /// <summary>Removes an event, so that its lane continues.</summary>
     public void Finish(PendingEvent pending)
@@ -310,41 +302,6 @@ internal sealed class EventWindow
         {
             _ = _awaitingMetadata.Dequeue();
         }
-    }
-
-    /// <summary>
-    /// The progress to save. Events after the last one that was handed out are left to be read again.
-    /// </summary>
-    /// <param name="cluster">The cluster's id.</param>
-    /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
-    /// <param name="keepsLettersOpen">
-    /// Whether those stay unfinished and block their lanes, because the subscription stops a key on failure.
-    /// </param>
-    public SubscriptionProgress ToProgress(
-        ulong cluster,
-        IReadOnlySet<PendingEvent> becomingLetters,
-        bool keepsLettersOpen
-    )
-    {
-        // "Reached" is where the next leader starts to read new events. The unfinished ones before it are "open".
-        var open = _changes.Values.TakeWhile(one => one.Position < _savedUpTo).ToList();
-        var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Position ?? _readUpTo;
-#if CHAOS
-        open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse));
-#endif
-        var others = open.Concat(_letters.Values)
-            .Where(one => !becomingLetters.Contains(one))
-            .Select(one => one.ToOpen());
-        var openLetters = becomingLetters
-            .Where(one => keepsLettersOpen && !one.IsFinished)
-            .Select(static one => one.ToOpen() with { IsDeadLetter = true });
-        return new SubscriptionProgress(cluster, reached)
-        {
-            Open = [.. others, .. openLetters],
-            // A lane that is parked from "reached" on lacks nothing, because the next leader reads all of that again.
-            Parked = [.. Parked.All.Where(lane => lane.From < reached)],
-            LaneRule = _laneRule,
-        };
     }
 
     /// <summary>Loads a saved event. A replayed letter for which there is no memory stays a dead letter.</summary>
@@ -412,6 +369,12 @@ internal sealed class EventWindow
     private void Insert(PendingEvent pending)
     {
         (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
+        if (!IsListed(pending))
+        {
+            _ = _unlisted.Add(pending.Position);
+        }
+
+        MarkChanged(pending);
         AccountMemory(EventBytes);
     }
 
@@ -428,6 +391,8 @@ internal sealed class EventWindow
     private void RemoveFromWindow(PendingEvent pending)
     {
         _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Position);
+        _ = _unlisted.Remove(pending.Position);
+        MarkChanged(pending);
         AccountMemory(-(EventBytes + (pending.Metadata?.Key.Length ?? 0)));
     }
 

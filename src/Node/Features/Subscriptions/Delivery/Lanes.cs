@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// once, and <c>Never</c> if it has no attempts left. Its <c>Metadata.Lane</c> is the number of its lane. A finished
 /// event stays in its queue until it reaches the front.
 /// </remarks>
-internal sealed class Lanes
+/// <param name="onSet">Called with each event that <see cref="Set"/> has changed.</param>
+internal sealed class Lanes(Action<PendingEvent> onSet)
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
 
@@ -38,7 +39,8 @@ internal sealed class Lanes
 
     /// <summary>
     /// Changes an event's claim (0 for none) and due time (in milliseconds since 1970; 0 for now), or finishes it. All
-    /// such changes must go through this method, which keeps the lane's counts and the sorted sets right.
+    /// such changes must go through this method, which keeps the lane's counts and the sorted sets right, and has the
+    /// event saved. So it must also follow a change of the event's attempts.
     /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
@@ -55,6 +57,7 @@ internal sealed class Lanes
         pending.Claim = claim;
         pending.Due = due;
         pending.IsFinished = isFinished;
+        onSet(pending);
         if (lane is not null)
         {
             ScheduleHead(pending.Metadata!.Lane, lane);

@@ -57,7 +57,7 @@ internal sealed partial class Ledger
             _backoff.OnOverload(Now);
         }
 
-        _ = _claims.Remove(claim);
+        EndClaim(claim);
     }
 
     /// <summary>

@@ -48,6 +48,9 @@ internal sealed partial class Ledger
 
     private readonly Dictionary<long, ActiveClaim> _claims = [];
 
+    // The claims of workers, in the order in which they expire. A push always reports its outcome, and never expires.
+    private readonly SortedSet<(long Since, long Claim)> _expiries = [];
+
     // Pauses all requests of a webhook, until the time Until, while its receiver is overloaded.
     private readonly ReceiverBackoff _backoff = new();
     private long _lastPushClaim;
@@ -84,7 +87,7 @@ internal sealed partial class Ledger
         Window = new EventWindow(saved, definition.LaneRule(), budget);
         foreach (var claim in Window.Events.Where(static one => one.Claim != 0).GroupBy(static one => one.Claim))
         {
-            _claims[claim.Key] = new ActiveClaim([.. claim]) { Since = time.GetTimestamp() };
+            StartClaim(claim.Key, [.. claim]);
         }
 
         // The former leader saved these events as out of attempts, but had not written their dead letters yet.
@@ -138,17 +141,14 @@ internal sealed partial class Ledger
     /// <summary>Ends the expired claims, and makes the due retries ready.</summary>
     public void Advance()
     {
-        foreach (var (claim, active) in _claims)
+        while (_expiries.Count > 0 && _time.GetElapsedTime(_expiries.Min.Since) >= _definition.ClaimFor)
         {
-            // Only workers' claims expire. A push always reports its outcome.
-            if (claim > 0 && _time.GetElapsedTime(active.Since) >= _definition.ClaimFor)
-            {
-                // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
-                var events = EventsOfClaim(claim);
-                var failedAlone = events.Count == 1;
-                events.ForEach(one => Fail(one, "the claim ran out", after: TimeSpan.Zero, failedAlone));
-                _ = _claims.Remove(claim);
-            }
+            // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
+            var claim = _expiries.Min.Claim;
+            var events = EventsOfClaim(claim);
+            var failedAlone = events.Count == 1;
+            events.ForEach(one => Fail(one, "the claim ran out", after: TimeSpan.Zero, failedAlone));
+            EndClaim(claim);
         }
 
         Window.Lanes.Advance(Now);
@@ -177,7 +177,7 @@ internal sealed partial class Ledger
         var events = isPush ? Window.Lanes.ForWebhook(maxCount) : Window.Lanes.ForWorker(maxCount);
         var claim = isPush ? --_lastPushClaim : ++LastClaim;
         events.ForEach(one => Window.Claim(one, claim));
-        _claims[claim] = new ActiveClaim(events) { Since = _time.GetTimestamp() };
+        StartClaim(claim, events);
         // The claim of a push is not saved, so it needs no new version.
         Version += isPush ? 0 : 1;
         return (claim, events);
@@ -205,7 +205,8 @@ internal sealed partial class Ledger
     {
         if (_claims.TryGetValue(claim, out var active))
         {
-            active.Since = _time.GetTimestamp();
+            EndClaim(claim);
+            StartClaim(claim, active.Events);
         }
 
         return CountOpenAndEndIfEmpty(claim);
@@ -326,16 +327,21 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    /// <summary>The progress to save.</summary>
+    /// <summary>Returns what has changed in the progress since the last call.</summary>
+    /// <param name="isSnapshot">Whether to list everything instead.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
-    public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> becomingLetters) =>
-        Window.ToProgress(_cluster, becomingLetters, keepsLettersOpen: _definition.StopsOnFailure) with
+    public ProgressDelta TakeDelta(bool isSnapshot, IReadOnlySet<PendingEvent> becomingLetters)
+    {
+        var delta = Window.TakeDelta(_cluster, isSnapshot, becomingLetters, _definition.StopsOnFailure);
+        var changed = delta.Changed with
         {
             RowsAt = _rowsAt,
             Pause = PauseReason,
             LastClaim = LastClaim,
             FailingSince = FailingSince,
         };
+        return delta with { Changed = changed };
+    }
 
     /// <summary>Truncates a reason, without splitting a surrogate pair.</summary>
     private static string Shorten(string why) =>
@@ -358,10 +364,27 @@ internal sealed partial class Ledger
         var count = EventsOfClaim(claim).Count;
         if (count == 0)
         {
-            _ = _claims.Remove(claim);
+            EndClaim(claim);
         }
 
         return count;
+    }
+
+    private void StartClaim(long claim, List<PendingEvent> events)
+    {
+        var active = _claims[claim] = new ActiveClaim(events, Since: _time.GetTimestamp());
+        if (claim > 0)
+        {
+            _ = _expiries.Add((active.Since, claim));
+        }
+    }
+
+    private void EndClaim(long claim)
+    {
+        if (_claims.Remove(claim, out var active))
+        {
+            _ = _expiries.Remove((active.Since, claim));
+        }
     }
 
     private void Succeed(PendingEvent pending)
@@ -378,11 +401,8 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    private sealed class ActiveClaim(List<PendingEvent> events)
-    {
-        public List<PendingEvent> Events => events;
-
-        /// <summary>The timestamp from which its duration counts.</summary>
-        public long Since { get; set; }
-    }
+    /// <summary>A claim that has not ended.</summary>
+    /// <param name="Events">The events that it was given.</param>
+    /// <param name="Since">The timestamp from which its duration counts.</param>
+    private sealed record ActiveClaim(List<PendingEvent> Events, long Since);
 }

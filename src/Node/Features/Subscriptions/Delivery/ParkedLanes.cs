@@ -20,6 +20,12 @@ internal sealed class ParkedLanes
     private readonly HashSet<ulong> _refilling = [];
     private EventPosition _reached;
 
+    // The other lanes, oldest first.
+    private readonly SortedSet<(EventPosition From, ulong Lane)> _waiting = [];
+
+    // The lanes that were parked, began to refill or were forgotten since the last save.
+    private HashSet<ulong> _changed = [];
+
     public int Count => _from.Count;
 
     /// <summary>Whether the second reader still has a lane to fill.</summary>
@@ -31,19 +37,24 @@ internal sealed class ParkedLanes
     /// <summary>The first position that the second reader has not read.</summary>
     public EventPosition Reached => _reached;
 
-    // Each parked lane, with the first position whose events the window lacks.
-    public IEnumerable<ParkedLane> All =>
-        _from.Select(lane => new ParkedLane(
-            lane.Key,
-            _refilling.Contains(lane.Key) ? EventPosition.Max(lane.Value, _reached) : lane.Value
-        ));
+    /// <summary>How many lanes have changed since the last save.</summary>
+    public int ChangedCount => _changed.Count;
+
+    /// <summary>The oldest revision that a lane lacks; <see cref="long.MaxValue"/> when none is parked.</summary>
+    public long OldestRevision =>
+        Math.Min(
+            _waiting.Count > 0 ? _waiting.Min.From.Revision : long.MaxValue,
+            IsRefilling ? _reached.Revision : long.MaxValue
+        );
 
     public bool Contains(ulong lane) => _from.ContainsKey(lane);
 
     /// <summary>Records that the window has none of a lane's events from a position on.</summary>
     public void Park(ulong lane, EventPosition from)
     {
+        StopWaiting(lane);
         _from[lane] = from;
+        _ = _waiting.Add((from, lane));
         _ = _refilling.Remove(lane);
         _ = _candidates.Add(lane);
     }
@@ -55,6 +66,7 @@ internal sealed class ParkedLanes
     {
         foreach (var lane in _from.Where(lane => lane.Value >= position).ToList())
         {
+            StopWaiting(lane.Key);
             _ = _from.Remove(lane.Key);
         }
     }
@@ -72,7 +84,12 @@ internal sealed class ParkedLanes
     /// <returns>Where the second reader begins; null when no lane needs it.</returns>
     public EventPosition? BeginRefill(Func<ulong, bool> isEmpty)
     {
-        _refilling.UnionWith(_candidates.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)));
+        foreach (var lane in _candidates.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)))
+        {
+            StopWaiting(lane);
+            _ = _refilling.Add(lane);
+        }
+
         _candidates.Clear();
         if (_refilling.Count == 0)
         {
@@ -103,6 +120,31 @@ internal sealed class ParkedLanes
             _ = _from.Remove(lane);
         }
 
+        _changed.UnionWith(_refilling);
         _refilling.Clear();
+    }
+
+    /// <summary>Adds the lanes that have changed since the last call to a delta, or all to a snapshot.</summary>
+    public ProgressDelta AddTo(ProgressDelta delta, bool isSnapshot)
+    {
+        List<ulong> lanes = isSnapshot ? [.. _from.Keys] : [.. _changed];
+        _changed = [];
+        return delta with
+        {
+            Changed = delta.Changed with
+            {
+                Parked = [.. lanes.Where(Contains).Select(lane => new ParkedLane(lane, _from[lane]))],
+            },
+            Unparked = [.. lanes.Where(lane => !Contains(lane))],
+            Refilling = [.. lanes.Where(_refilling.Contains)],
+            RefilledUpTo = IsRefilling ? _reached : default,
+        };
+    }
+
+    // Called before a lane changes: it leaves the sorted set, and is saved with the next delta.
+    private void StopWaiting(ulong lane)
+    {
+        _ = _waiting.Remove((_from.GetValueOrDefault(lane), lane));
+        _ = _changed.Add(lane);
     }
 }

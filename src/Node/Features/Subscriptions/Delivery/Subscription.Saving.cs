@@ -27,12 +27,12 @@ internal sealed partial class Subscription
     // Lets one save run at a time.
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
+    private readonly ProgressWriter _progressWriter = new();
 
     // The last saved progress: the position that it had reached, the oldest revision that it still needed, and the
     // ledger's version, which rises with each change that must be saved. Skipping a change that is no event of this
     // subscription moves the position, but does not raise the version.
-    private (EventPosition Reached, long Next) _savedPosition;
-    private long _savedVersion;
+    private (EventPosition Reached, long Next, long Version) _saved;
 
     // Set by Tick, and consumed by the next periodic save.
     private bool _savesPosition;
@@ -64,7 +64,7 @@ internal sealed partial class Subscription
         var version = WithLedger(static ledger => ledger.Version);
         return UnderSaveLockAsync(
             // Another caller may have saved this version while this one waited for the lock.
-            async () => (_savedVersion >= version && !savesPosition) || await SaveChangesAsync(cancellation),
+            async () => (_saved.Version >= version && !savesPosition) || await SaveChangesAsync(cancellation),
             cancellation
         );
     }
@@ -201,11 +201,17 @@ internal sealed partial class Subscription
                 }
             }
 
+            if (letters.Count == 0 && WithLedger(IsSaved))
+            {
+                return true;
+            }
+
             // Redelivered letters are those that a replay has delivered, and whose rows must now be removed.
-            var (version, progress, redelivered) = WithLedger(ledger =>
+            var stateVersion = _services.Consensus.StateVersion;
+            var (mark, progress, redelivered) = WithLedger(ledger =>
                 (
-                    ledger.Version,
-                    ledger.ToProgress(becomingLetters),
+                    MarkOf(ledger),
+                    _progressWriter.Encode(ledger, becomingLetters, stateVersion),
                     ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()
                 )
             );
@@ -217,19 +223,13 @@ internal sealed partial class Subscription
                 .. pieces,
                 .. letters.Select(letter => DeadLetters.Write(Name, letter)),
             ];
-            var isProgressSaved = version == _savedVersion && (progress.Reached, progress.Next) == _savedPosition;
-            if (rows.Count == 0 && isProgressSaved)
-            {
-                return true;
-            }
-
             if (!await ProposeAsync(rows, progress, cancellation))
             {
                 return false;
             }
 
-            _savedVersion = version;
-            _savedPosition = (progress.Reached, progress.Next);
+            _progressWriter.Confirm();
+            _saved = mark;
             if (rows.Count == 0)
             {
                 // No letters were written or removed, so none is left for another round.
@@ -239,6 +239,11 @@ internal sealed partial class Subscription
             OnLettersSaved(becomingLetters, redelivered, redeliveredLetters);
         }
     }
+
+    private bool IsSaved(Ledger ledger) => ledger.RedeliveredLetters.Count == 0 && MarkOf(ledger) == _saved;
+
+    private static (EventPosition Reached, long Next, long Version) MarkOf(Ledger ledger) =>
+        (ledger.Window.Reached, ledger.Window.Next, ledger.Version);
 
     /// <summary>Removes as many pieces from the start of a list as fit one transaction, and returns them.</summary>
     private static List<Operation.Put> TakeFirstPieces(List<Operation.Put> pieces)
@@ -280,13 +285,13 @@ internal sealed partial class Subscription
     /// <returns>False if they may not have been written.</returns>
     private async ValueTask<bool> ProposeAsync(
         IEnumerable<Operation> rows,
-        SubscriptionProgress? progress,
+        (ProgressPart Part, byte[] Content)? progress,
         CancellationToken cancellation
     )
     {
         // Without progress, SaveProgress only checks the term and the revision of the definition.
-        var part = progress is null ? ProgressPart.None : ProgressPart.Position;
-        var save = new Operation.SaveProgress(Name, part, progress?.ToArray(), _term, Revision);
+        var part = progress?.Part ?? ProgressPart.None;
+        var save = new Operation.SaveProgress(Name, part, progress?.Content, _term, Revision);
         using var timeout = new TimeLimit(_proposalTimeout, _services.Time, cancellation);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Stopped);
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));

@@ -90,7 +90,7 @@ internal sealed partial class Subscription : IDeliveries
         // A subscription from before state version 6 keeps the shared form of event ids, which its receivers know.
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
         _start = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
-        _savedPosition = (_start.Reached, _start.Next);
+        _saved = (_start.Reached, _start.Next, Version: 0);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 

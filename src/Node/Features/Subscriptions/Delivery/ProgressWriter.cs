@@ -1,0 +1,52 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// Encodes the saves of one running subscription, so that their cost follows what has changed. A save is a delta, until
+/// the stored deltas would be larger than a snapshot. Then it is a snapshot, which replaces them. So snapshots cost at
+/// most as much as the deltas between them. Sizes are counted in events. Not thread-safe.
+/// </summary>
+internal sealed class ProgressWriter
+{
+    /// <summary>What a delta takes besides its events and lanes.</summary>
+    private const int DeltaOverhead = 3;
+
+    /// <summary>The stored deltas may always reach this size.</summary>
+    private const int MinDeltasSize = 64;
+
+    // The size of the deltas since the last snapshot; null before the first snapshot.
+    private int? _deltasSize;
+
+    // Whether the store is known to have the last save. A delta is valid only on top of that. A save with an unknown
+    // outcome can't be applied after the snapshot that follows it, because a leader appends its proposals in order.
+    private bool _isConfirmed;
+
+    /// <summary>Encodes the next save.</summary>
+    /// <param name="ledger">The subscription's state.</param>
+    /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
+    /// <param name="stateVersion">The cluster's state version.</param>
+    public (ProgressPart Part, byte[] Content) Encode(
+        Ledger ledger,
+        IReadOnlySet<PendingEvent> becomingLetters,
+        int stateVersion
+    )
+    {
+        var storedSize = _isConfirmed ? _deltasSize : null;
+        _isConfirmed = false;
+        _deltasSize = null;
+        if (stateVersion < EntryFormats.OfProgressDeltas)
+        {
+            return (ProgressPart.Position, ledger.TakeDelta(isSnapshot: true, becomingLetters).ToProgress().ToArray());
+        }
+
+        var size = storedSize + DeltaOverhead + ledger.Window.DeltaCount + becomingLetters.Count;
+        var isSnapshot = size is null || size > Math.Max(MinDeltasSize, ledger.Window.SnapshotCount);
+        _deltasSize = isSnapshot ? 0 : size;
+        var part = isSnapshot ? ProgressPart.Position : ProgressPart.Delta;
+        return (part, ledger.TakeDelta(isSnapshot, becomingLetters).ToArray());
+    }
+
+    /// <summary>Records that the last encoded save was applied.</summary>
+    public void Confirm() => _isConfirmed = true;
+}
