@@ -31,61 +31,20 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
     /// <param name="stop">Cancels the operation.</param>
     public async Task RunAsync(CostRow row, int writes, TimeSpan duration, CostTotal total, CancellationToken stop)
     {
-        var node = await servers.NodeAsync(Via.Leader, stop);
-        var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel(node, Token)).ToList();
-        try
+        var before = Used;
+        await SendAsync(row, writes, duration, total, stop);
+        if (writes > 0)
         {
-            var (before, begun, next) = (Used, Stopwatch.GetTimestamp(), -1);
-            bool GoesOn(int number) =>
-                writes > 0 ? number < writes : number == 0 || Stopwatch.GetElapsedTime(begun) < duration;
-            var times = await Task.WhenAll(
-                Enumerable
-                    .Range(0, row.Clients)
-                    .Select(at =>
-                        Task.Run(
-                            async () =>
-                            {
-                                var latency = new Histogram();
-                                await using var client = new CostClient(
-                                    channels[at % Connections],
-                                    rows,
-                                    _filled,
-                                    stop
-                                );
-                                for (int number; GoesOn(number = Interlocked.Increment(ref next)); )
-                                {
-                                    var sent = Stopwatch.GetTimestamp();
-                                    await row.Send(client, number);
-                                    latency.Record((long)Stopwatch.GetElapsedTime(sent).TotalNanoseconds);
-                                }
-
-                                return latency;
-                            },
-                            stop
-                        )
-                    )
-            );
-            total.Seconds += Stopwatch.GetElapsedTime(begun).TotalSeconds;
-            Array.ForEach(times, total.Latency.Merge);
-            if (writes > 0)
-            {
-                await servers.SettleAsync(stop);
-            }
-
-            total.Used += Used - before;
-            if (row == CostRow.Fill)
-            {
-                await using var client = new CostClient(channels[0], rows, filled: 0, stop);
-                _filled = await client.RevisionAsync();
-            }
-        }
-        finally
-        {
-            channels.ForEach(static channel => channel.Dispose());
+            await servers.SettleAsync(stop);
         }
 
+        total.Used += Used - before;
         await servers.FlushAsync(stop);
     }
+
+    /// <summary>Sends a number of requests, without waiting for the work that they leave behind.</summary>
+    public Task SendAsync(CostRow row, int count, CancellationToken stop) =>
+        SendAsync(row, count, TimeSpan.Zero, new CostTotal(), stop);
 
     /// <summary>The MiB of memory that the largest server has.</summary>
     public double Resident() => servers.ProcessIds.Max(Memory.Resident) / (double)(1 << 20);
@@ -110,6 +69,47 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
             )
         );
         return Stopwatch.GetElapsedTime(begun).TotalSeconds;
+    }
+
+    private async Task SendAsync(CostRow row, int count, TimeSpan duration, CostTotal total, CancellationToken stop)
+    {
+        var node = await servers.NodeAsync(Via.Leader, stop);
+        var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel(node, Token)).ToList();
+        var (begun, next) = (Stopwatch.GetTimestamp(), -1);
+        try
+        {
+            var times = await Task.WhenAll(
+                Enumerable.Range(0, row.Clients).Select(at => Task.Run(() => RunClientAsync(at), stop))
+            );
+            total.Seconds += Stopwatch.GetElapsedTime(begun).TotalSeconds;
+            Array.ForEach(times, total.Latency.Merge);
+            if (row == CostRow.Fill)
+            {
+                await using var client = new CostClient(channels[0], rows, filled: 0, stop);
+                _filled = await client.RevisionAsync();
+            }
+        }
+        finally
+        {
+            channels.ForEach(static channel => channel.Dispose());
+        }
+
+        bool GoesOn(int number) =>
+            count > 0 ? number < count : number == 0 || Stopwatch.GetElapsedTime(begun) < duration;
+
+        async Task<Histogram> RunClientAsync(int at)
+        {
+            var latency = new Histogram();
+            await using var client = new CostClient(channels[at % Connections], rows, _filled, stop);
+            for (int number; GoesOn(number = Interlocked.Increment(ref next)); )
+            {
+                var sent = Stopwatch.GetTimestamp();
+                await row.Send(client, number);
+                latency.Record((long)Stopwatch.GetElapsedTime(sent).TotalNanoseconds);
+            }
+
+            return latency;
+        }
     }
 }
 

@@ -14,10 +14,10 @@ internal static partial class BenchCommand
             Description = "The build of the node to compare with.",
             Required = true,
         };
-        var works = List("--work", WorkNames.All + ".", "put,get-linearizable,get-local,txn", WorkNames.Parse);
+        var works = List("--work", PairsWork.Names + ".", "put,get-linearizable,get-local,txn", PairsWork.Parse);
         var pairs = Number("--pairs", "How many pairs of new clusters each work gets.", 12, Ratio.FewestPairs, 1_000);
         var turns = Number("--turns", "How often the two clusters of a pair take turns.", 24, 1, 1_000);
-        var starts = Number("--starts", "How many pairs of starts are timed.", 60, Ratio.FewestPairs, 1_000);
+        var starts = Number("--starts", "How many pairs of starts are timed; under 6 for none.", 60, 0, 1_000);
         var keys = Number("--keys", "How many rows.", 10_000, WorkNames.TransactionKeys, 10_000_000);
         var newest = new Option<bool>("--newest-formats")
         {
@@ -26,7 +26,7 @@ internal static partial class BenchCommand
         var (folder, program) = RecoveryOptions();
         var command = new Command(
             "pairs",
-            "Compares two builds: processor time and allocations of a request, and the time of a start."
+            "Compares two builds: what a request or an idle second costs, and the time of a start."
         )
         {
             before,

@@ -1,5 +1,3 @@
-using RaftCluster.Bench.Load;
-
 namespace RaftCluster.Bench.Pairs;
 
 /// <summary>The options of a comparison between two builds.</summary>
@@ -8,14 +6,14 @@ namespace RaftCluster.Bench.Pairs;
 /// <param name="Works">The kinds of requests.</param>
 /// <param name="Pairs">How many pairs of clusters each kind gets.</param>
 /// <param name="Turns">How often the clusters of a pair take turns.</param>
-/// <param name="Starts">How many pairs of starts are timed.</param>
+/// <param name="Starts">How many pairs of starts are timed; none if they are too few for an interval.</param>
 /// <param name="Keys">How many rows, all written beforehand.</param>
 /// <param name="NewestFormats">Whether each cluster first raises its state version.</param>
 /// <param name="Folder">Where data and logs go; removed afterwards.</param>
 internal sealed record PairsOptions(
     string Program,
     string Before,
-    IReadOnlyList<Work> Works,
+    IReadOnlyList<PairsWork> Works,
     int Pairs,
     int Turns,
     int Starts,

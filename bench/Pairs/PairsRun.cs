@@ -1,8 +1,6 @@
 using System.Diagnostics;
-using RaftCluster.Bench.Load;
 using RaftCluster.Bench.Report;
 using RaftCluster.Bench.Servers;
-using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Pairs;
 
@@ -13,10 +11,6 @@ namespace RaftCluster.Bench.Pairs;
 /// </summary>
 internal sealed class PairsRun(PairsOptions options)
 {
-    private const int Clients = 64;
-
-    private readonly ClientLoad _load = new(Dialects.Raft, new Rows(options.Keys, keySize: 32, valueSize: 256));
-
     /// <summary>Measures, and prints a Markdown table.</summary>
     /// <returns>The process's exit code.</returns>
     public async Task<int> MeasureAsync(CancellationToken stop)
@@ -31,8 +25,15 @@ internal sealed class PairsRun(PairsOptions options)
         foreach (var work in options.Works)
         {
             var costs = await PairsAsync(options.Pairs, nodes: 3, clusters => CostsAsync(clusters, work, stop));
-            Print($"{work.Name()}, µs", [.. costs.Select(pair => (pair.Now.Microseconds, pair.Before.Microseconds))]);
-            Print($"{work.Name()}, bytes", [.. costs.Select(pair => (pair.Now.Bytes, pair.Before.Bytes))]);
+            Print($"{work}, µs", costs, static cost => cost.Microseconds);
+            Print($"{work}, bytes", costs, static cost => cost.Bytes);
+            Print($"{work}, thread switches", costs, static cost => cost.Switches);
+            Print($"{work}, system calls", costs, static cost => cost.SystemCalls);
+        }
+
+        if (options.Starts < Ratio.FewestPairs)
+        {
+            return 0;
         }
 
         var starts = await PairsAsync<Starts>(
@@ -40,20 +41,31 @@ internal sealed class PairsRun(PairsOptions options)
             nodes: 1,
             async nodes => [await StartTwiceAsync(nodes[0], stop), await StartTwiceAsync(nodes[1], stop)]
         );
-        Print("first start, ms", [.. starts.Select(pair => (pair.Now.First, pair.Before.First))]);
-        Print("start after a kill, ms", [.. starts.Select(pair => (pair.Now.Second, pair.Before.Second))]);
+        Print("first start, ms", starts, static start => start.First);
+        Print("start after a kill, ms", starts, static start => start.Second);
         return 0;
     }
 
-    private static void Print(string what, List<(double Now, double Before)> pairs)
+    private static string Figure(double value) => value < 100 ? $"{value:N2}" : $"{value:N0}";
+
+    /// <summary>Prints one figure of the pairs, which is 0 where the system does not tell it.</summary>
+    private static void Print<T>(string what, List<(T Now, T Before)> measured, Func<T, double> figure)
     {
+        List<(double Now, double Before)> pairs = [.. measured.Select(pair => (figure(pair.Now), figure(pair.Before)))];
+        if (pairs.Exists(static pair => pair.Now <= 0 || pair.Before <= 0))
+        {
+            Console.WriteLine($"| {what} | {pairs.Count} | unavailable | unavailable | | |");
+            return;
+        }
+
         var (now, before) = (
             Statistics.Median(pairs.Select(pair => pair.Now)),
             Statistics.Median(pairs.Select(pair => pair.Before))
         );
         var ratio = Ratio.Of(pairs);
         Console.WriteLine(
-            $"| {what} | {pairs.Count} | {now:N0} | {before:N0} | {ratio.Mean:F3} | {ratio.Low:F3}–{ratio.High:F3} |"
+            $"| {what} | {pairs.Count} | {Figure(now)} | {Figure(before)} "
+                + $"| {ratio.Mean:F3} | {ratio.Low:F3}–{ratio.High:F3} |"
         );
     }
 
@@ -81,6 +93,9 @@ internal sealed class PairsRun(PairsOptions options)
         }
     }
 
+    private static Task<double[]> AllocatedAsync(RaftServers[] clusters, CancellationToken stop) =>
+        Task.WhenAll(clusters.Select(cluster => cluster.AllocatedAsync(stop)));
+
     private static Task<Usage[]> UsedAsync(RaftServers[] clusters, CancellationToken stop) =>
         Task.WhenAll(
             clusters.Select(async cluster =>
@@ -88,7 +103,8 @@ internal sealed class PairsRun(PairsOptions options)
                 await cluster.SettleAsync(stop);
                 return new Usage(
                     Processor.Read(cluster.ProcessIds, []).Servers * 1e6,
-                    await cluster.AllocatedAsync(stop)
+                    ThreadSwitches.Read(cluster.ProcessIds),
+                    Stopwatch.GetTimestamp()
                 );
             })
         );
@@ -128,10 +144,9 @@ internal sealed class PairsRun(PairsOptions options)
         return pairs;
     }
 
-    private async Task<Usage[]> CostsAsync(RaftServers[] clusters, Work work, CancellationToken stop)
+    private async Task<Costs[]> CostsAsync(RaftServers[] clusters, PairsWork work, CancellationToken stop)
     {
-        // The requests of each client in a turn, chosen so that a turn lasts a few tenths of a second.
-        var each = work == Work.Transaction ? 3 : 48;
+        var turns = new List<Turn>();
         foreach (var cluster in clusters)
         {
             await cluster.StartAsync(stop);
@@ -140,33 +155,45 @@ internal sealed class PairsRun(PairsOptions options)
                 await cluster.RaiseFormatsAsync(stop);
             }
 
-            _load.Fill(await cluster.NodeAsync(Via.Leader, stop));
-            await TurnAsync(cluster, turn: 0);
+            turns.Add(await work.PrepareAsync(cluster, options.Keys, stop));
+            await turns[^1](0);
         }
 
+        // A node allocates to report its allocations, which would count against an idle one. So that comes outermost.
+        var allocatedBefore = await AllocatedAsync(clusters, stop);
         var begun = await UsedAsync(clusters, stop);
         for (var turn = 1; turn <= options.Turns; turn++)
         {
-            await TurnAsync(clusters[turn % 2], turn);
-            await TurnAsync(clusters[1 - (turn % 2)], turn);
+            await turns[turn % 2](turn);
+            await turns[1 - (turn % 2)](turn);
         }
 
-        var requests = options.Turns * Clients * each;
-        return
-        [
-            .. (await UsedAsync(clusters, stop)).Zip(
-                begun,
-                (end, start) =>
-                    new Usage((end.Microseconds - start.Microseconds) / requests, (end.Bytes - start.Bytes) / requests)
-            ),
-        ];
+        var ended = await UsedAsync(clusters, stop);
+        var allocated = await AllocatedAsync(clusters, stop);
+        var costs = new Costs[clusters.Length];
+        for (var at = 0; at < clusters.Length; at++)
+        {
+            var units = work.UnitsOf(options.Turns, Stopwatch.GetElapsedTime(begun[at].At, ended[at].At));
 
-        async Task TurnAsync(RaftServers cluster, int turn) =>
-            _load.Send(await cluster.NodeAsync(Via.Leader, stop), work, Clients, each, seed: turn);
+            // Counting slows each system call down, so it has a turn of its own.
+            var turn = turns[at];
+            var calls = await SystemCalls.CountAsync(clusters[at].ProcessIds, () => turn(options.Turns + 1), stop);
+            costs[at] = new Costs(
+                (ended[at].Microseconds - begun[at].Microseconds) / units,
+                (allocated[at] - allocatedBefore[at]) / units,
+                ended[at].Switches.Since(begun[at].Switches) / units,
+                calls is var (count, took) ? count / work.UnitsOf(turns: 1, took) : 0
+            );
+        }
+
+        return costs;
     }
 
-    /// <summary>Processor time and allocations of all nodes of a cluster.</summary>
-    private readonly record struct Usage(double Microseconds, double Bytes);
+    /// <summary>What all nodes of a cluster have used until a timestamp.</summary>
+    private readonly record struct Usage(double Microseconds, ThreadSwitches Switches, long At);
+
+    /// <summary>What all nodes of a cluster use for a request, or in an idle second.</summary>
+    private readonly record struct Costs(double Microseconds, double Bytes, double Switches, double SystemCalls);
 
     /// <summary>The milliseconds of a start in an empty folder, and of the next one.</summary>
     private readonly record struct Starts(double First, double Second);

@@ -1,16 +1,17 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 
 namespace RaftCluster.Bench.Report;
 
 /// <summary>
-/// The processor time of the machine, the servers and the load generator, read from <c>/proc</c>. All values are zero
-/// where there is no <c>/proc</c>.
+/// The processor time of the machine, the servers and the load generator. All values are zero on other systems than
+/// Linux.
 /// </summary>
 /// <param name="Machine">Seconds that all processors were busy.</param>
 /// <param name="Servers">Seconds that the servers under load used.</param>
 /// <param name="Generator">Seconds that this process used.</param>
 /// <param name="Idle">Seconds that the servers not under load used.</param>
-internal readonly record struct Processor(double Machine, double Servers, double Generator, double Idle)
+internal readonly partial record struct Processor(double Machine, double Servers, double Generator, double Idle)
 {
     /// <summary>Linux always reports hundredths of a second here, whatever the kernel's internal tick is.</summary>
     private const double TicksPerSecond = 100;
@@ -36,21 +37,23 @@ internal readonly record struct Processor(double Machine, double Servers, double
         return busy.Sum(i => Number(fields[i])) / TicksPerSecond;
     }
 
-    private static double Used(int process)
-    {
-        try
-        {
-            // The name in brackets may hold spaces; utime and stime are the 14th and 15th field of the whole line.
-            var line = File.ReadAllText($"/proc/{process}/stat");
-            var fields = line[(line.LastIndexOf(')') + 2)..].Split(' ');
-            return (Number(fields[11]) + Number(fields[12])) / TicksPerSecond;
-        }
-        catch (IOException)
-        {
-            // The process is gone: it uses nothing any more, and its requests count as errors.
-            return 0;
-        }
-    }
+    /// <summary>
+    /// Reads the process's own clock. The hundredths of a second in <c>/proc</c> are too coarse for an idle server. A
+    /// process that is gone uses nothing any more, and its requests count as errors.
+    /// </summary>
+    private static double Used(int process) =>
+        GetClock(process, out var clock) == 0 && ReadClock(clock, out var time) == 0
+            ? time.Seconds + (time.Nanoseconds / 1e9)
+            : 0;
 
     private static double Number(string field) => double.Parse(field, CultureInfo.InvariantCulture);
+
+    [LibraryImport("libc", EntryPoint = "clock_getcpuclockid")]
+    private static partial int GetClock(int process, out int clock);
+
+    [LibraryImport("libc", EntryPoint = "clock_gettime")]
+    private static partial int ReadClock(int clock, out TimeSpec time);
+
+    [StructLayout(LayoutKind.Sequential)]
+    private readonly record struct TimeSpec(nint Seconds, nint Nanoseconds);
 }
