@@ -16,7 +16,8 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
     public static IReadOnlyList<CostRow> All { get; } =
     [
         new("put", "put", 64, 100_000, static (client, _) => client.PutAsync()),
-        new("txn", "transaction of 100 puts to old rows", 8, 1_500, static (client, _) => client.TransactAsync()),
+        // RocksDB rewrites all rows once in about 3,750 of these. Shorter rounds could miss that work altogether.
+        new("txn", "transaction of 100 puts to old rows", 8, 3_750, static (client, _) => client.TransactAsync()),
         new("get", "linearizable get", 64, 0, static (client, _) => client.GetAsync(isLocal: false)),
         new("local", "local get", 64, 0, static (client, _) => client.GetAsync(isLocal: true)),
         new("put1", "put", 1, 1_500, static (client, _) => client.PutAsync()),
