@@ -95,6 +95,9 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// <summary>Cluster time, if two wall clocks have agreed with it; otherwise null.</summary>
     internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
+    /// <summary>This machine's clocks.</summary>
+    internal TimeProvider Local => local;
+
     /// <inheritdoc/>
     public override long GetTimestamp() => local.GetTimestamp();
 

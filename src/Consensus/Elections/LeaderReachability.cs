@@ -41,7 +41,8 @@ internal sealed partial class LeaderReachability(
         while (true)
         {
             // Probe four times as often after a failure, to confirm it or to notice the recovery soon.
-            await Task.Delay(options.ElectionTimeout * (_failure is null ? 2 : 0.5), time, token).ConfigureAwait(false);
+            var pause = options.ElectionTimeout * (_failure is null ? 2 : 0.5);
+            await SharedTimer.DelayAsync(pause, time, token).ConfigureAwait(false);
             var leader = known.Leader;
 
             // Only other nodes have a link (a connection), so this branch is for a follower.

@@ -14,13 +14,13 @@ internal sealed class PeerLinkWarmer(PeerTable peers, ConsensusOptions options) 
     /// <inheritdoc/>
     protected override async Task RunAsync(CancellationToken token)
     {
-        var pause = options.ElectionTimeout < _maxPause ? options.ElectionTimeout : _maxPause;
+        var pause = SharedTimer.RoundDown(options.ElectionTimeout < _maxPause ? options.ElectionTimeout : _maxPause);
         while (true)
         {
             // Read the members in each round, because they can change.
             var links = peers.All.Select(peer => peer.Link).OfType<IPeerLink>();
             await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask())).ConfigureAwait(false);
-            await Task.Delay(pause, token).ConfigureAwait(false);
+            await SharedTimer.DelayAsync(pause, TimeProvider.System, token).ConfigureAwait(false);
         }
     }
 }

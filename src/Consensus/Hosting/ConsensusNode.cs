@@ -139,7 +139,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <inheritdoc/>
     public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
-        Core.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
+        Core.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval * 2, cancellation);
 
     /// <inheritdoc/>
     public void Fail(StorageException failed) =>

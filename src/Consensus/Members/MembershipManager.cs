@@ -49,11 +49,13 @@ internal sealed partial class MembershipManager(
     private async Task RunAsync()
     {
         // These checks need a precision of seconds only, and an idle node should do little.
-        using var timer = new PeriodicTimer(options.HeartbeatInterval * 3, time);
+        var pause = SharedTimer.RoundDown(options.HeartbeatInterval * 3);
         try
         {
-            while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
+            while (true)
             {
+                await SharedTimer.DelayAsync(pause, time, _stopping.Token).ConfigureAwait(false);
+
                 // The connection to a removed member stays open for a while, so that it learns of its removal.
                 feeds.CloseFinishedLinks();
                 if (leads())

@@ -70,8 +70,10 @@ internal sealed class LeaderWatch(Func<Member?> leader)
                 return now;
             }
 
-            // Poll, because the same member may lose and regain the leadership between two checks.
-            await changed.WaitAsync(limit, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Poll, because the same member may lose and regain the leadership between two checks. Each job of a
+            // leader waits here all the time, on every node, so they share a timer.
+            var poll = SharedTimer.DelayAsync(limit, TimeProvider.System, cancellation);
+            await Task.WhenAny(changed, poll).ConfigureAwait(false);
         }
     }
 

@@ -43,11 +43,11 @@ internal sealed partial class LogCompactor(
 
     private async Task RunAsync()
     {
-        using var timer = new PeriodicTimer(_pollInterval, time);
         try
         {
-            while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
+            while (true)
             {
+                await SharedTimer.DelayAsync(_pollInterval, time, _stopping.Token).ConfigureAwait(false);
                 var applied = machine.Applied;
 
                 // The newest rows may be only in memory, so after a crash this marker is what shows that their entries

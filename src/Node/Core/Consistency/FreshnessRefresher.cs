@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
@@ -33,9 +35,13 @@ public sealed class FreshnessRefresher : IAsyncDisposable
 
     private static async Task RunAsync(ReadGate gate, Freshness freshness, TimeProvider time, CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Interval, time);
-        while (await timer.WaitForNextTickAsync(stop))
+        var tick = SharedTimer.DelayAsync(SharedTimer.Period, time, stop);
+        while (true)
         {
+            await tick;
+
+            // The next pause begins now, so that an attempt that has timed out is followed by another at once.
+            tick = SharedTimer.DelayAsync(SharedTimer.Period, time, stop);
             if (freshness.Staleness is { } staleness && staleness < Interval)
             {
                 continue;

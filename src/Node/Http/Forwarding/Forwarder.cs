@@ -342,7 +342,7 @@ internal sealed class Forwarder : IDisposable
             while (true)
             {
                 _ = await ProbeAsync(other, _probeInterval, end);
-                await Task.Delay(_probeInterval, _time, end);
+                await SharedTimer.DelayAsync(_probeInterval, _time, end);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)

@@ -31,7 +31,7 @@ internal sealed partial class LeaderApiWatch(
     {
         while (true)
         {
-            await Task.Delay(_probeInterval, time, stop);
+            await SharedTimer.DelayAsync(_probeInterval, time, stop);
             await ProbeAsync(stop);
         }
     }

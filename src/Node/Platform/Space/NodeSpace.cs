@@ -134,9 +134,9 @@ public sealed partial class NodeSpace : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        using var timer = new PeriodicTimer(Period, _time);
-        while (await timer.WaitForNextTickAsync(_stopping.Token))
+        while (true)
         {
+            await SharedTimer.DelayAsync(Period, _time, _stopping.Token);
             PollIfOlder(TimeSpan.Zero);
         }
     }
