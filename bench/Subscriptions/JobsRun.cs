@@ -27,6 +27,12 @@ internal sealed class JobsRun(IServers servers, IPEndPoint leader, CancellationT
         Console.WriteLine("| waiting retries | bytes written/job | servers µs/job |");
         Console.WriteLine("|--:|--:|--:|");
 
+        // After 2 MiB of log, a new node fills its next file of 32 MiB with zeros. No measured job must pay for that.
+        for (var count = 0; count < 5; count++)
+        {
+            _ = await SendAsync(HttpMethod.Put, "/v1/kv/filler", new string('1', 500_000));
+        }
+
         // The first pass has the runtime compile the code.
         _ = await CostAsync(jobs, retries: 900);
         foreach (var retries in (int[])[0, 900, 9_000])
