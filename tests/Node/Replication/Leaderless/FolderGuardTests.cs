@@ -24,10 +24,7 @@ public sealed class FolderGuardTests
         await cluster[1].PutAsync("gone", "1", _all);
         var setBack = await late.SaveFolderAsync();
         await cluster[1].DeleteAsync("gone", _all);
-        while (cluster.Having("gone").Length > 0)
-        {
-            await cluster.SweepAsync(1);
-        }
+        await cluster.ForgetAsync("gone");
 
         await setBack();
         await RestartWhenStoppedAsync(late);
@@ -161,13 +158,9 @@ public sealed class FolderGuardTests
             () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0
         );
         await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
-
-        // A frame that the others sent before they stopped must not reveal the old folder before the recovery.
-        copies[1].IsAway = true;
         await setBack();
         var disk = copies[1].Node.Local.Open().Origin;
         await copies[1].StopAsync();
-        copies[1].IsAway = false;
         copies.SetVoters([1]);
 
         await RecoverAsync(copies, copies[1].Store.Applied.Revision, 1, 2, 3);
@@ -194,11 +187,7 @@ public sealed class FolderGuardTests
             TimeSpan.Zero,
             async () => await copies[1].DeleteAsync("gone", _all) is RowOutcome.Removed or RowOutcome.Absent
         );
-        while ((await copies[1].StatesAsync()).Any(state => state!.Deleted > 0))
-        {
-            await copies[1].Node.Sweep.RunAsync(Cancellation);
-            await copies[2].Node.Sweep.RunAsync(Cancellation);
-        }
+        await copies.ForgetAsync();
 
         copies.SetMembers(1, 2, 3);
         await RecoverAsync(copies, copies[1].Table.Created, 3);

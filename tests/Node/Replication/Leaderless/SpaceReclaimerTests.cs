@@ -80,15 +80,7 @@ public sealed class SpaceReclaimerTests
             Enumerable.Range(0, 12).Select(key => copies[1].PutAsync($"{key}", """{"a":1}""", ttlMs: 3_600_000))
         );
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromHours(2));
-        await Eventually.HoldsAsync(
-            "all are forgotten",
-            TimeSpan.Zero,
-            async () =>
-            {
-                await copies.SweepAsync(1);
-                return (await copies[1].StatesAsync()).All(state => state!.Deleted == 0);
-            }
-        );
+        await copies.ForgetAsync();
     }
 
     [Fact]

@@ -54,16 +54,15 @@ public sealed class StandInTests
         await cluster.SweepAsync(1);
 
         Assert.Subset(cluster.Having(key).ToHashSet(), cluster.HoldersOf(key).ToHashSet());
-        await Eventually.HoldsAsync(
-            "it is forgotten",
-            TimeSpan.FromMilliseconds(50),
-            async () =>
-            {
-                await cluster.SweepAsync(1);
-                Assert.Null(await cluster[2].ValueAsync(key));
-                return cluster.Having(key).Length == 0;
-            }
-        );
+        await cluster[1]
+            .SweepUntilAsync(
+                () => cluster.SweepAsync(1),
+                async () =>
+                {
+                    Assert.Null(await cluster[2].ValueAsync(key));
+                    return cluster.Having(key).Length == 0;
+                }
+            );
     }
 
     [Fact]

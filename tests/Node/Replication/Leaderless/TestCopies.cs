@@ -8,6 +8,7 @@ using RaftCluster.Node.Platform.Space;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
@@ -72,31 +73,23 @@ internal sealed class TestCopies : IAsyncDisposable
         _nodes.ForEach(node => node.Current = node.Current with { Learners = [] });
     }
 
-    /// <summary>Has each node sweep its tombstones some times.</summary>
+    /// <summary>Has each running node sweep its tombstones some times.</summary>
     public async Task SweepAsync(int times)
     {
-        foreach (var node in Enumerable.Repeat(_nodes, times).SelectMany(nodes => nodes))
+        var running = _nodes.FindAll(node => node.IsRunning);
+        foreach (var node in Enumerable.Repeat(running, times).SelectMany(nodes => nodes))
         {
             await node.Node.Sweep.RunAsync(TestContext.Current.CancellationToken);
         }
     }
 
     /// <summary>Sweeps until no voter has a tombstone.</summary>
-    public async Task ForgetAsync()
-    {
-        const int SweepsPerComparison = 10;
-        for (var sweeps = 1; (await this[1].StatesAsync()).Any(state => state!.Deleted > 0); sweeps++)
-        {
-            await SweepAsync(1);
-
-            // Each tombstone is swept by one voter, which may lack it: it was away, or a comparison in the background
-            // brought the tombstone back to another. A node then waits for its next comparison, and a test must not.
-            if (sweeps % SweepsPerComparison == 0)
-            {
-                await this[1].Node.Admin.CompareAsync(this[1].Table, TestContext.Current.CancellationToken);
-            }
-        }
-    }
+    public Task ForgetAsync() =>
+        this[1]
+            .SweepUntilAsync(
+                () => SweepAsync(1),
+                async () => (await this[1].StatesAsync()).All(state => state!.Deleted == 0)
+            );
 
     /// <summary>Drops the table.</summary>
     public void Drop() => _nodes.ForEach(node => node.Drop());
@@ -113,14 +106,14 @@ internal sealed class TestCopies : IAsyncDisposable
 }
 
 /// <summary>One node's copy and what it needs of agreement.</summary>
-internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
+internal sealed class TestHolder : IAsyncDisposable
 {
     private readonly string _data;
     private readonly string _name;
     private readonly IReadOnlyList<TestHolder> _all;
     private readonly IPlacementLog? _log;
     private readonly Lock _applying = new();
-    private IReplicaHandler? _duties;
+    private volatile Run? _run;
     private LeaderlessNode? _node;
 
     public TestHolder(string data, string name, IReadOnlyList<TestHolder> all, int count, IPlacementLog? log = null)
@@ -181,37 +174,11 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     /// <summary>Whether its comparisons, hand-offs and strays reach the others.</summary>
     public bool SendsRepairs { get; set; } = true;
 
-    public IReplicaHandler? ReplicaHandler
-    {
-        set => _duties = value;
-    }
+    public bool IsRunning => _node is not null;
 
     public LeaderlessNode Node => _node!;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    public IReplicaLink? LinkTo(string id)
-    {
-        var other = _all.SingleOrDefault(node => node._name == id && !node.IsAway && !IsAway);
-        return other is null || SendsRepairs ? other : new LinkWithoutRepairs(other);
-    }
-
-    public async ValueTask<TReply> CallReplicaAsync<TReply>(
-        PeerChannel channel,
-        ReadOnlyMemory<byte> frame,
-        Func<ReadOnlyMemory<byte>, TReply> read,
-        TimeSpan limit,
-        CancellationToken token
-    )
-    {
-        await Task.Yield();
-        await (Arriving?.Invoke(channel, frame[Frame.HeadLength..].ToArray()) ?? Task.CompletedTask);
-        var answer =
-            _duties is { } duties && !IsAway
-                ? await duties.RespondAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
-                : throw new PeerUnavailableException("it is away");
-        return read(answer.AsMemory(Frame.HeadLength));
-    }
 
     /// <summary>Applies the next entry. A placement's leader proposes in the background, beside the test.</summary>
     public Outcome Apply(byte[] transaction)
@@ -249,7 +216,7 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
                 Epoch = Epoch,
                 ClusterId = (ulong)Epoch,
             },
-            this,
+            _run = new Run(this),
             Store,
             Time,
             Logged
@@ -261,6 +228,7 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         {
             _node = null;
             await node.DisposeAsync();
+            _run!.End();
         }
     }
 
@@ -363,16 +331,49 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         };
 
     /// <summary>Waits until its own copy shows a value.</summary>
-    public async Task HasAsync(string key, string? value)
-    {
-        while (await ValueAsync(key, new RowOptions(R: 1)) != value)
-        {
-            await Task.Delay(10, Cancellation);
-        }
-    }
+    public Task HasAsync(string key, string? value) =>
+        Eventually.HoldsAsync(
+            $"{_name} shows {value ?? "nothing"} for {key}",
+            TimeSpan.Zero,
+            async () => await ValueAsync(key, new RowOptions(R: 1)) == value
+        );
+
+    /// <summary>The record that its own copy has of a row; empty for none.</summary>
+    public ReadOnlyMemory<byte> RecordOf(string key) =>
+        Node.Local.Open().Find(Partitions.StorageKeyOf(Table, Encoding.UTF8.GetBytes(key)));
 
     public async Task<ReplicaStatistics?[]> StatesAsync() =>
         [.. (await Node.Admin.GetStatisticsAsync(Table, Cancellation)).Select(copy => copy.State)];
+
+    /// <summary>Has the nodes sweep until some tombstones are gone, and compares their replicas in between.</summary>
+    /// <remarks>
+    /// One replica removes a tombstone from all, itself last. A repair in the background may meanwhile copy it back to
+    /// another, where no sweep is responsible for it. Nodes then wait for their next comparison, which is an hour away.
+    /// </remarks>
+    public Task SweepUntilAsync(Func<Task> sweep, Func<Task<bool>> areGone)
+    {
+        const int SweepsPerComparison = 5;
+
+        // Such a repair may still be in flight. Replicas reject it once two more sweeps have raised the generation.
+        const int SweepsUntilCertain = 2;
+        var sweeps = 0;
+        var timesGone = 0;
+        return Eventually.HoldsAsync(
+            "the tombstones are gone",
+            TimeSpan.Zero,
+            async () =>
+            {
+                await sweep();
+                timesGone = await areGone() ? timesGone + 1 : 0;
+                if (++sweeps % SweepsPerComparison == 0 && timesGone == 0)
+                {
+                    await Node.Admin.CompareAsync(Table, Cancellation);
+                }
+
+                return timesGone > SweepsUntilCertain;
+            }
+        );
+    }
 
     /// <summary>Has it take no part in comparisons and hand-offs that others begin.</summary>
     public void RefuseRepairs() =>
@@ -407,6 +408,57 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
 
         public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
             new(new Proposal.NotLeader());
+    }
+
+    /// <summary>
+    /// A node from one start to its stop. The timers of its queues outlive that, which those of a process do not. So
+    /// an ended run sends nothing, and a frame that was sent to it never reaches the next run.
+    /// </summary>
+    private sealed class Run(TestHolder holder) : IReplicaNodes, IReplicaLink
+    {
+        private volatile IReplicaHandler? _handler;
+        private volatile bool _hasEnded;
+
+        public ReplicaNodes Current => holder.Current;
+
+        public ulong HistoryId => holder.HistoryId;
+
+        public long LostUpTo => holder.LostUpTo;
+
+        public IReplicaHandler? ReplicaHandler
+        {
+            set => _handler = value;
+        }
+
+        public void End() => _hasEnded = true;
+
+        public IReplicaLink? LinkTo(string id)
+        {
+            var other = holder._all.SingleOrDefault(node => node._name == id && !node.IsAway)?._run;
+            if (other is null || holder.IsAway || _hasEnded)
+            {
+                return null;
+            }
+
+            return holder.SendsRepairs ? other : new LinkWithoutRepairs(other);
+        }
+
+        public async ValueTask<TReply> CallReplicaAsync<TReply>(
+            PeerChannel channel,
+            ReadOnlyMemory<byte> frame,
+            Func<ReadOnlyMemory<byte>, TReply> read,
+            TimeSpan limit,
+            CancellationToken token
+        )
+        {
+            await Task.Yield();
+            await (holder.Arriving?.Invoke(channel, frame[Frame.HeadLength..].ToArray()) ?? Task.CompletedTask);
+            var answer =
+                _handler is { } handler && !holder.IsAway
+                    ? await handler.RespondAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
+                    : throw new PeerUnavailableException("it is away");
+            return read(answer.AsMemory(Frame.HeadLength));
+        }
     }
 
     private sealed class LinkWithoutRepairs(IReplicaLink link) : IReplicaLink

@@ -198,6 +198,10 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         }
     }
 
+    /// <summary>Sweeps until no member has a record of a deleted key.</summary>
+    public Task ForgetAsync(string key) =>
+        this[1].SweepUntilAsync(() => SweepAsync(1), () => Task.FromResult(Having(key).Length == 0));
+
     /// <summary>Lists all keys through a node.</summary>
     public static async Task<List<string>> ListAsync(TestHolder node, KeyRange? range = null, bool descending = false)
     {

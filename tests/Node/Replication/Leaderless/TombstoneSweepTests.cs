@@ -54,6 +54,26 @@ public sealed class TombstoneSweepTests
     }
 
     [Fact]
+    public async Task Tombstone_that_a_late_repair_brings_back_goes_after_a_comparison()
+    {
+        await using var copies = TestCopies.Start(2);
+        await copies[1].PutAsync("42", "1", All);
+        await copies[1].DeleteAsync("42", All);
+        var tombstone = copies[1].RecordOf("42");
+        var storageKey = Partitions.StorageKeyOf(copies[1].Table, "42"u8.ToArray());
+
+        // Only one of the two is responsible for it.
+        foreach (var node in copies.Nodes)
+        {
+            await copies.ForgetAsync();
+            await node.Node.Local.Open().ApplyAsync([new ReplicaWrite(storageKey, _ => tombstone)]);
+        }
+
+        await copies.ForgetAsync();
+        Assert.Null(await copies[1].ValueAsync("42", All));
+    }
+
+    [Fact]
     public async Task A_frame_from_before_the_delete_is_rejected_even_after_a_restart()
     {
         await using var copies = TestCopies.Start(3);
