@@ -74,15 +74,24 @@ public static class MergedRowExpiry
     /// <param name="other">The second.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
     {
-        // The branches whose expiry was changed after their write, and that the merge has dropped.
+        if (!merged.IsBranched)
+        {
+            return merged;
+        }
+
+        // The dropped branches whose expiry is newer than that of a surviving one. The change may be older than the
+        // dropped branch's own write: a first patch may have taken it over, and a second one then replaces that patch.
+        var oldestKept = merged
+            .Branches.Select(static branch => HeadOf(branch.Head).ExpiryChangedAt)
+            .Where(static changedAt => changedAt > 0)
+            .DefaultIfEmpty(long.MaxValue)
+            .Min();
         var lostChanges = one
             .Branches.Concat(other.Branches)
-            .Where(branch =>
-                HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp)
-            )
+            .Where(branch => HeadOf(branch.Head).ExpiryChangedAt > oldestKept && !merged.Writes.Contains(branch.Stamp))
             .OrderBy(static branch => branch.Stamp)
             .ToList();
-        return lostChanges.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
+        return lostChanges.Count == 0 ? merged : MapHeads(merged, Inherit);
 
         // A surviving branch takes over the expiry of a dropped branch that it was built on, under three conditions.
         // Its head says when its expiry was set, as that of a patch which inherited it does. The dropped branch's

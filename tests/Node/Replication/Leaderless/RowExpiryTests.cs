@@ -1,4 +1,5 @@
 using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 
@@ -135,6 +136,37 @@ public sealed class RowExpiryTests
         var row = Assert.IsType<RowOutcome.Found>(await copies[1].GetAsync("a", _all)).Row;
         Assert.Equal(Jam, System.Text.Encoding.UTF8.GetString(row.Value.Span));
         Assert.InRange(row.TtlMs!.Value, (hours - 0.25) * Hour, (hours * Hour) + 1);
+    }
+
+    [Theory]
+    [InlineData("move first second")]
+    [InlineData("move second first")]
+    [InlineData("first move second")]
+    [InlineData("first second move")]
+    public async Task Move_outlasts_two_concurrent_patches_in_any_order_of_arrival(string order)
+    {
+        await using var copies = Start("merge");
+        await copies[1].PutAsync("a", Tea, _all, ttlMs: Hour);
+        copies[2].IsAway = true;
+        await copies[2].MoveExpiryAsync("a", 5 * Hour, _alone);
+        var records = new Dictionary<string, ReadOnlyMemory<byte>> { ["move"] = copies[2].RecordOf("a") };
+        RowStep[] steps = [new(StepKind.Patch, "", System.Text.Encoding.UTF8.GetBytes(Jam))];
+        foreach (var patch in (string[])["first", "second"])
+        {
+            await copies[1].WriteAsync("a", new RequestedWrite { Steps = steps }, _alone);
+            records[patch] = copies[1].RecordOf("a");
+        }
+
+        var merged = order
+            .Split(' ')
+            .Select(name => records[name])
+            .Aggregate((kept, arrived) => ReplicaRecord.Merge(kept, arrived));
+
+        // Each patch stores the expiry in whole milliseconds from its own time.
+        Assert.InRange(ExpiryOf(records["move"]) - ExpiryOf(merged), 0, 2 * TimeSpan.MicrosecondsPerMillisecond);
+
+        static long ExpiryOf(ReadOnlyMemory<byte> record) =>
+            RowView.Live(ReplicaRecord.Read(record), now: 0)[0].Expires!.Value;
     }
 
     private static TestCopies Start(string rule) =>
