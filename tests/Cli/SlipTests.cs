@@ -232,10 +232,20 @@ public sealed class SlipTests : IAsyncLifetime
     [InlineData("site add us ", "URLs of us begin with http://")]
     public async Task Port_without_TLS_is_named_with_the_address_that_is_wrong(string line, string said)
     {
-        var (_, output, error) = await RunAsync($"{line}https://{_node.Self.Url.Authority} --timeout 2s");
+        string output;
+        string error;
+        do
+        {
+            // .NET limits a handshake by the machine's clock. One that it has given up says nothing about the port.
+            (_, output, error) = await RunAsync($"{line}https://{_node.Self.Url.Authority} --timeout 2s");
+        } while (HasTimedOut(output + error));
 
         Assert.Contains(said, output + error, StringComparison.Ordinal);
         Assert.DoesNotContain("start it again", output, StringComparison.Ordinal);
+
+        static bool HasTimedOut(string text) =>
+            text.Contains("in time", StringComparison.Ordinal)
+            || text.Contains("ConnectTimeout", StringComparison.Ordinal);
     }
 
     [Theory]
@@ -268,7 +278,6 @@ public sealed class SlipTests : IAsyncLifetime
             Endpoints = _node.Self.Url.ToString(),
             In = bytes,
             IsPiped = true,
-            Clock = TimeProvider.System,
         };
         return (await prompt.RunAsync(line.Split(' ')), prompt.Out, prompt.Error);
     }

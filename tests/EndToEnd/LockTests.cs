@@ -40,16 +40,13 @@ public sealed class LockTests : ClusterTests
     {
         var leader = await Cluster.LeaderAsync();
         var (here, there) = (Cluster.Others(leader).First(), Cluster.Others(leader).Last());
-        var kept = await GrantAsync(here, "5s");
-        Assert.Equal(201, (await here.Client.SendAsync(HttpMethod.Put, $"/v1/kv/kept?lease={kept}", "v")).Status);
         await AcquireAsync(here, "x", "ttl=1h");
         var first = here.Client.SendAsync(HttpMethod.Put, "/v1/locks/a?owner=y&ttl=1h&wait=170s", body: null);
         await QueueAsync(here, "y");
         var second = there.Client.SendAsync(HttpMethod.Put, "/v1/locks/a?owner=z&ttl=1h&wait=170s", body: null);
         var places = await QueueAsync(here, "y", "z");
 
-        var signedAt = Stopwatch.GetTimestamp();
-        Assert.Equal(200, (await here.Client.SendAsync(HttpMethod.Put, $"/v1/leases/{kept}", body: null)).Status);
+        var signedAt = await PutRenewedRowAsync(here, "kept", TimeSpan.FromSeconds(5));
         await leader.KillAsync();
         Assert.NotSame(leader, await Cluster.LeaderAsync());
 
@@ -178,6 +175,28 @@ public sealed class LockTests : ClusterTests
         var answer = await node.Client.SendAsync(HttpMethod.Post, "/v1/leases", $$"""{"ttl":"{{ttl}}"}""");
         Assert.True(answer.Status == 201, answer.ToString());
         return answer.Json.GetProperty("id").GetInt64();
+    }
+
+    /// <summary>
+    /// Puts a row on a new lease, and renews that. It starts over if the machine has stood still for the lease's term.
+    /// </summary>
+    /// <returns>A timestamp from before the renewal.</returns>
+    private static async Task<long> PutRenewedRowAsync(NodeProcess node, string key, TimeSpan ttl)
+    {
+        while (true)
+        {
+            var grantedAt = Stopwatch.GetTimestamp();
+            var lease = await GrantAsync(node, $"{ttl.TotalSeconds}s");
+            var put = await node.Client.SendAsync(HttpMethod.Put, $"/v1/kv/{key}?lease={lease}", "v");
+            var renewedAt = Stopwatch.GetTimestamp();
+            var renewal = await node.Client.SendAsync(HttpMethod.Put, $"/v1/leases/{lease}", body: null);
+            if (put.Status is 200 or 201 && renewal.Status == 200)
+            {
+                return renewedAt;
+            }
+
+            Assert.True(Stopwatch.GetElapsedTime(grantedAt) > ttl, $"{put}; {renewal}");
+        }
     }
 
     /// <summary>Waits until exactly these wait for the lock, in this order.</summary>

@@ -117,7 +117,7 @@ internal class NodeServices
     public LeaseScopes LeaseScopes { get; } = new();
 
     /// <summary>Derives token secrets from passwords.</summary>
-    public Passwords Passwords { get; } = new();
+    public Passwords Passwords { get; } = new(TimeProvider.System);
 
     /// <summary>The links to other clusters; null before there are any.</summary>
     public SiteService? Sites { get; set; }

@@ -118,7 +118,17 @@ public sealed class SecureClusterTests : IAsyncLifetime
             await admin.PutAsync("a", "1"u8.ToArray(), new() { Patience = TestCluster.StartBound }, Cancellation)
         );
 
-        var third = (await admin.GetStatusAsync(Cancellation)).Members.Single(member => member.Id == "n3");
+        Task<ClusterStatus> StatusOfAsync(NodeProcess node) =>
+            admin.GetNodeStatusAsync(node.Settings.Http, TestCluster.StartBound, Cancellation);
+
+        // Only the leader knows the members' logs, and the client may not know the leader's address yet.
+        var leader = await Eventually.HasAsync(
+            "the leader's status",
+            TestCluster.StartBound,
+            async () =>
+                Array.Find(await Task.WhenAll(_nodes.Take(2).Select(StatusOfAsync)), one => one.Role == "leader")
+        );
+        var third = leader.Members.Single(member => member.Id == "n3");
         Assert.Equal((0, null), (third.MatchIndex, third.LastContactMs));
         await Eventually.HoldsAsync(
             "somebody says so",

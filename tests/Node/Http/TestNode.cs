@@ -108,12 +108,13 @@ internal sealed class TestNode : IAsyncDisposable
 
     /// <summary>Starts a leader and a follower.</summary>
     public static async Task<(TestNode Leader, TestNode Follower)> PairAsync(
-        Func<NodeOptions, NodeOptions>? change = null
+        Func<NodeOptions, NodeOptions>? change = null,
+        TimeProvider? apiTime = null
     )
     {
         var members = Members(2);
-        var leader = await StartAsync(members[0], members, change);
-        var follower = await StartAsync(members[1], members, change);
+        var leader = await StartAsync(members[0], members, change, apiTime: apiTime);
+        var follower = await StartAsync(members[1], members, change, apiTime: apiTime);
         leader.Consensus.Lead();
         follower.Consensus.Follow(leader.Consensus, leader.Self);
         return (leader, follower);
@@ -125,7 +126,8 @@ internal sealed class TestNode : IAsyncDisposable
         Func<NodeOptions, NodeOptions>? change = null,
         IVolume? volume = null,
         AuditLog? audit = null,
-        History? history = null
+        History? history = null,
+        TimeProvider? apiTime = null
     )
     {
         var options = new NodeOptions
@@ -194,7 +196,7 @@ internal sealed class TestNode : IAsyncDisposable
             backups,
             () => node?.NotWritable,
             logged.Factory,
-            TimeProvider.System,
+            apiTime ?? TimeProvider.System,
             space,
             diagnosis,
             audit ?? AuditLog.Of(folder.Path, self.Id),

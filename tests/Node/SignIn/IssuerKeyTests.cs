@@ -33,10 +33,12 @@ public sealed class IssuerKeyTests : SignInFixture
     public async Task Issuer_is_stored_although_its_provider_never_responds()
     {
         Provider.Status = 0;
+        ApiTime.HasLimits = true;
 
         Assert.Contains("no response in time", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
 
         Provider.Status = 200;
+        ApiTime.HasLimits = false;
         await ExpectAsync(200, "GET /v1/whoami", Jwt());
         Assert.Null((await ExpectAsync(200, "GET /v1/issuers/shop")).Json.Text("error"));
     }

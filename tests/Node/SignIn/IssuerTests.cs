@@ -1,6 +1,7 @@
 using RaftCluster.Client;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Client;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.SignIn;
@@ -149,10 +150,8 @@ public sealed class IssuerTests : SignInFixture
     [Fact]
     public async Task Client_defines_changes_refreshes_and_deletes_an_issuer()
     {
-        using var admin = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [Follower.Self.Url], Token = Admin }
-        );
-        using var user = new RaftClusterClient(new RaftClusterOptions { Endpoints = [Leader.Self.Url], Token = Jwt() });
+        using var admin = ClientOf(Follower, Admin);
+        using var user = ClientOf(Leader, Jwt());
 
         var defined = await admin.Issuers.DefineAsync(
             "shop",
@@ -174,5 +173,15 @@ public sealed class IssuerTests : SignInFixture
         Assert.False(await admin.Issuers.DeleteAsync("shop", Cancellation));
         Assert.Null(await admin.Issuers.GetAsync("shop", Cancellation));
         Assert.Null(await admin.Issuers.RefreshAsync("shop", Cancellation));
+
+        static RaftClusterClient ClientOf(TestNode node, string token) =>
+            new(
+                new RaftClusterOptions
+                {
+                    Endpoints = [node.Self.Url],
+                    Token = token,
+                    Time = new VirtualTime(),
+                }
+            );
     }
 }

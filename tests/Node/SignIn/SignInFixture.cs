@@ -20,6 +20,9 @@ public abstract class SignInFixture : IAsyncLifetime
 
     private protected MockProvider Provider { get; } = new();
 
+    /// <summary>The nodes' timers. On the machine's, a fetch of keys would fail after five seconds.</summary>
+    private protected TimeWithoutLimits ApiTime { get; } = new();
+
     private protected TestKey Key { get; } = new("one");
 
     private protected long Now => _clock.Now.ToUnixTimeSeconds();
@@ -31,13 +34,15 @@ public abstract class SignInFixture : IAsyncLifetime
         await File.WriteAllTextAsync(_file, Admin);
         Assert.Null(NodeSecurity.Open(null, _file, TimeProvider.System, NullLogger.Instance, out var security));
         var allowed = HostAllowList.ForIssuers.Allow(new Uri(Provider.Url).Authority, Assert.Fail);
-        (Leader, Follower) = await TestNode.PairAsync(options =>
-            options with
-            {
-                Security = security,
-                IssuerAllow = allowed,
-                FeedProgress = TimeSpan.FromMilliseconds(50),
-            }
+        (Leader, Follower) = await TestNode.PairAsync(
+            options =>
+                options with
+                {
+                    Security = security,
+                    IssuerAllow = allowed,
+                    FeedProgress = TimeSpan.FromMilliseconds(50),
+                },
+            ApiTime
         );
         Leader.Consensus.Clock = Follower.Consensus.Clock = _clock;
         Leader.Consensus.StateVersion = Follower.Consensus.StateVersion = EntryCodec.Format;

@@ -17,7 +17,8 @@ internal sealed record PasswordSalt(string Salt, int Rounds);
 /// expensive, and a node runs one at a time. Later requests carry the derived secret, which is as quick to check as any
 /// other.
 /// </summary>
-internal sealed class Passwords
+/// <param name="time">Measures how long an attempt has waited.</param>
+internal sealed class Passwords(TimeProvider time)
 {
     /// <summary>
     /// How many different passwords may be waiting to be checked for one user. One address may use half of these slots.
@@ -144,7 +145,7 @@ internal sealed class Passwords
 
     private async Task CheckAsync(string name, Attempt attempt, string password, PasswordSalt salt)
     {
-        using var timeout = new CancellationTokenSource(_maximumWait);
+        using var timeout = new CancellationTokenSource(_maximumWait, time);
         Complete(name, attempt, await DeriveAsync(name, password, salt, timeout.Token));
     }
 

@@ -1,6 +1,7 @@
 using RaftCluster.Cli;
 using RaftCluster.Replica;
 using RaftCluster.Tests.Cli;
+using RaftCluster.Tests.Client;
 using RaftCluster.Tests.EndToEnd.Etcd;
 using RaftCluster.Tests.Node.Platform.Security;
 using RaftCluster.Tests.Replica;
@@ -18,7 +19,9 @@ public sealed class LimitedClientTests : LimitedPair
             "web",
             "{'role':'write','limits':{'requests':5},'without':['monitor']}"
         );
-        using var client = ClientOf(Follower, token);
+
+        // On the machine's clock, the client gives the request for the members one second, and then repeats it.
+        using var client = ClientOf(Follower, token, new VirtualTime());
 
         for (var put = 0; put < 20; put++)
         {

@@ -72,7 +72,7 @@ public abstract class LimitedPair : IAsyncLifetime
     }
 
     /// <summary>A client that moves the clock instead of waiting for <c>Retry-After</c>.</summary>
-    private protected RaftClusterClient ClientOf(GuardedNode node, string token) =>
+    private protected RaftClusterClient ClientOf(GuardedNode node, string token, TimeProvider? time = null) =>
         new(
             new RaftClusterOptions
             {
@@ -80,6 +80,7 @@ public abstract class LimitedPair : IAsyncLifetime
                 Token = token,
                 Handler = new SkipsWaits(Clock),
                 Patience = TimeSpan.FromMinutes(2),
+                Time = time ?? TimeProvider.System,
             }
         );
 

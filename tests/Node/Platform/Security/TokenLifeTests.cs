@@ -86,7 +86,8 @@ public sealed class TokenLifeTests
     [Fact, Long]
     public async Task Guesses_beyond_the_limit_are_rejected_and_hold_up_nobody_else()
     {
-        var passwords = new Passwords();
+        // An attempt that has waited too long counts as busy too, and a dozen hashes take long on a busy machine.
+        var passwords = new Passwords(new TimeWithoutLimits());
         var (hash, salt) = await passwords.HashAsync("right", Cancellation);
         var user = new TokenRow(Right.Read, [], [.. hash]) { Password = salt };
         Task<(string? Secret, bool IsBusy)> Try(string name, string password, string address) =>
