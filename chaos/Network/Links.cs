@@ -15,6 +15,9 @@ internal sealed partial class Links : IAsyncDisposable
     private const string Interfaces = "/sys/class/net";
     private const int MostTries = 100;
 
+    /// <summary>The kernel's <c>IFF_UP</c>.</summary>
+    private const int UpFlag = 0x1;
+
     private readonly string _name;
     private readonly string _subnet;
     private readonly List<string> _ids = [];
@@ -81,8 +84,12 @@ internal sealed partial class Links : IAsyncDisposable
     public Task PlugAsync(string id, bool isUp) => Tool.RunAsync("ip", "link", "set", NameOf(id), isUp ? "up" : "down");
 
     /// <summary>Whether it is down.</summary>
-    public bool IsDown(string id) =>
-        File.ReadAllText(Path.Combine(Interfaces, NameOf(id), "operstate")).Trim() == "down";
+    /// <remarks>The flags change at once. The kernel updates <c>operstate</c> up to a second later.</remarks>
+    public bool IsDown(string id)
+    {
+        var flags = File.ReadAllText(Path.Combine(Interfaces, NameOf(id), "flags")).Trim();
+        return (Convert.ToInt32(flags, fromBase: 16) & UpFlag) == 0;
+    }
 
     /// <summary>Removes everything. A failure with one part does not skip the others.</summary>
     /// <exception cref="HarnessException">Something is there still.</exception>
