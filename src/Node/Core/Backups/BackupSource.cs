@@ -108,9 +108,11 @@ public sealed class BackupSource(
     }
 
     /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>
+    /// <param name="since">The revision that the segment follows.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index.</param>
     /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
-    internal PreparedBackup PrepareSegment(long since, DateTimeOffset createdAt) =>
-        PrepareChanges(since, BackupHeader.Segment, _ => createdAt, null, out _)
+    internal PreparedBackup PrepareSegment(long since, DateTimeOffset caughtUpAt) =>
+        PrepareChanges(since, BackupHeader.Segment, at => TimeOf(at, caughtUpAt), null, out _)
         ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>

@@ -55,8 +55,8 @@ internal sealed partial class SegmentArchiver(
             if (archive.IsWritable)
             {
                 // A stopping node can confirm no leader. It knows only that it has every write up to its last entry.
-                var createdAt = new[] { source.AppliedTime, time.GetUtcNow() }.Min();
-                await SaveChangesAsync(createdAt, limit.Token).ConfigureAwait(false);
+                var caughtUpAt = new[] { source.AppliedTime, time.GetUtcNow() }.Min();
+                await SaveChangesAsync(caughtUpAt, limit.Token).ConfigureAwait(false);
             }
         }
         catch (Exception failed) when (failed is OperationCanceledException || archive.CanRetry(failed))
@@ -109,14 +109,14 @@ internal sealed partial class SegmentArchiver(
     /// <returns>The revision that the archive needs to have every write acknowledged before this call.</returns>
     private async Task<long> SaveSegmentAsync(CancellationToken token)
     {
-        // The segment is dated before the read index, so it has every write that was acknowledged by its time.
-        var createdAt = time.GetUtcNow();
+        // This is before the read index, so the segment has every write that was acknowledged by then.
+        var caughtUpAt = time.GetUtcNow();
         await archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
-        return await SaveChangesAsync(createdAt, token).ConfigureAwait(false);
+        return await SaveChangesAsync(caughtUpAt, token).ConfigureAwait(false);
     }
 
     /// <returns>The revision that this replica had at the call.</returns>
-    private async Task<long> SaveChangesAsync(DateTimeOffset createdAt, CancellationToken token)
+    private async Task<long> SaveChangesAsync(DateTimeOffset caughtUpAt, CancellationToken token)
     {
         var revision = source.Revision;
         if (archive.Ledger.NextSegmentBase(source.HasHistorySince) is not { } since)
@@ -128,7 +128,7 @@ internal sealed partial class SegmentArchiver(
 
         // Some entries make no revision, such as those that settle a subscription's events.
         var hasChanges = since < revision || !archive.Ledger.HasEntry(source.Index);
-        using var segment = hasChanges ? source.PrepareSegment(since, createdAt) : null;
+        using var segment = hasChanges ? source.PrepareSegment(since, caughtUpAt) : null;
         // The keys are read after the view is taken. So no revision after a full backup with new keys has old ones.
         var recipients = ReadRecipients();
         if (segment is not null)

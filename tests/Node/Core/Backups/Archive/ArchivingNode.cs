@@ -40,7 +40,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
                 history: history,
                 prepare: made =>
                 {
-                    made.Consensus.EntryTime = () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow);
+                    made.Consensus.EntryTime = () => TimeAfter(made.Store.Applied.Time);
                     made.Consensus.HistoryId = (history ?? TestNode.History).ClusterId;
                 }
             )
@@ -59,7 +59,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     public void SetHistoryId(ulong id) =>
         (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithOrigin);
 
-    public void Start(IBackupStore store, BackupSchedule? schedule = null) =>
+    public void Start(IBackupStore store, BackupSchedule? schedule = null, TimeProvider? time = null) =>
         _scheduler = new(
             node.Backups,
             store,
@@ -67,7 +67,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
             _data.Path,
             node.Consensus,
             null,
-            TimeProvider.System,
+            time ?? TimeProvider.System,
             Log
         );
 
@@ -107,6 +107,17 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         await StopAsync();
         await node.DisposeAsync();
         _data.Dispose();
+    }
+
+    /// <summary>
+    /// The time of an entry, in a later millisecond than the previous one. The names of files have whole milliseconds,
+    /// so they could not tell the two apart otherwise.
+    /// </summary>
+    private static long TimeAfter(long previous)
+    {
+        var millisecond = previous / TimeSpan.MicrosecondsPerMillisecond;
+        SpinWait.SpinUntil(() => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() > millisecond);
+        return UnixTime.ToMicroseconds(DateTimeOffset.UtcNow);
     }
 }
 

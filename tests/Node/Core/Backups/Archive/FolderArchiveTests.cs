@@ -346,6 +346,25 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Time_of_a_write_during_the_read_index_can_be_restored()
+    {
+        await StartAsync();
+        await _node.StopAsync();
+        var since = _node.Node.Store.Applied.Revision;
+        await _node.Node.PutAsync("early", "1");
+        var caughtUpAt = UnixTime.FromMicroseconds(_node.Node.Store.Applied.Time);
+        await _node.Node.PutAsync("late", "1");
+        using var segment = _node.Node.Backups.PrepareSegment(since, caughtUpAt);
+        await using (var file = File.Create(Path.Combine(Backups, segment.FileName)))
+        {
+            await segment.WriteAsync(file, TestContext.Current.CancellationToken);
+        }
+
+        var last = _node.Node.Store.Applied;
+        (await RestoreAsync("--to-time", FeedTimeOf(last))).Reaches(last);
+    }
+
+    [Fact]
     public async Task Lag_stays_low_in_an_idle_cluster_which_makes_no_segments()
     {
         await StartAsync();
@@ -420,12 +439,9 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         await _node.UntilAsync(report => report.Newest!.Revision > full.Revision);
         var after = await _node.ArchiveAsync("c");
 
-        // A range ends at the time in its last file's name, which may be just before that file's last write.
-        await _node.ArchiveAsync("d");
-
         var oldKey = Identity(AgeFiles.PrivateKey);
         var newKey = Identity(AgeFiles.OtherPrivateKey);
-        (await RestoreAsync(newKey, "--to-time", TimeText(after.Time))).Reaches(after);
+        (await RestoreAsync(newKey, "--to-time", FeedTimeOf(after))).Reaches(after);
         (await RestoreAsync(newKey, "--to-revision", $"{before.Revision}")).Fails(ExitCode.Usage, full.Address);
         (await RestoreAsync(newKey, oldKey, "--to-time", TimeText(before.Time))).Reaches(before);
         Assert.Equal(2, Count("*.raftbackup.age"));
@@ -459,6 +475,9 @@ public sealed class FolderArchiveTests : IAsyncLifetime
 
     private static string TimeText(long microseconds) =>
         RestorableRange.Format(UnixTime.FromMicroseconds(microseconds));
+
+    /// <summary>The time of a change as the feed shows it, in whole milliseconds.</summary>
+    private static string FeedTimeOf(AppliedPosition position) => TimeText(position.Time - (position.Time % 1000));
 
     private async Task StartAsync(BackupSchedule? schedule = null)
     {

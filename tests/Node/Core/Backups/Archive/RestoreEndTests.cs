@@ -54,7 +54,7 @@ public sealed class RestoreEndTests : IDisposable
     {
         using var store = new FolderStore(Backups);
         await using var node = await CreateAsync();
-        node.Start(store, Continuous with { ArchiveEvery = TimeSpan.FromHours(1) });
+        node.Start(store, Continuous with { ArchiveEvery = TimeSpan.FromHours(1) }, new TimeWithoutLimits());
         await node.CatchUpAsync();
         await node.Node.PutAsync("a", "1");
         await node.StopCleanlyAsync();
