@@ -381,13 +381,12 @@ internal sealed class TestHolder : IAsyncDisposable
             channel == PeerChannel.CopyComparisons ? throw new PeerUnavailableException("lost") : Task.CompletedTask;
 
     /// <summary>Waits, as the leader, until a node may gain or lose its vote.</summary>
-    public async Task PrepareAsync(string node, bool isAlive = true)
-    {
-        while (await Node.PrepareVoteChangeAsync(node, isAlive, Cancellation) is not null)
-        {
-            Cancellation.ThrowIfCancellationRequested();
-        }
-    }
+    public Task PrepareAsync(string node, bool isAlive = true) =>
+        Eventually.HoldsAsync(
+            $"the vote of {node} may change",
+            TimeSpan.Zero,
+            async () => await Node.PrepareVoteChangeAsync(node, isAlive, Cancellation) is null
+        );
 
     public Table Table =>
         Node.Tables.FindLeaderless("carts") ?? throw new InvalidOperationException("the table is not defined");
