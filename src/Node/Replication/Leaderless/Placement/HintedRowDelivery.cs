@@ -31,6 +31,11 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// <summary>How many partitions still had hinted rows after the last pass.</summary>
     public int RemainingPartitions => _remainingPartitions;
 
+    /// <summary>Whether a pass may find hinted rows. It must not be read while one is running.</summary>
+    public bool IsDue => Inputs != _emptyWith;
+
+    private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().PlacedWriteCount);
+
     /// <summary>
     /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last generation (the counter of tombstone
     /// sweeps) in which this replica had rows of a partition; see <see cref="GenerationOf"/>. A sweep keeps its
@@ -53,12 +58,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     public async Task RunAsync(CancellationToken stop)
     {
         // Each write counter is read before the rows, so a write in between causes another check.
+        var inputs = Inputs;
         var replica = services.Local.Open();
-        var inputs = (services.ReadJobInputs(), replica.PlacedWriteCount);
-        if (inputs == _emptyWith)
-        {
-            return;
-        }
 
         // A probe tests whether a node responds. All partitions share them, so that a pass probes each node only once.
         var probes = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
@@ -133,7 +134,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
             // Whether the reached owners now have all rows. If those are all owners, the rows are also removed here.
             var isDelivered = false;
-            if (IsDue(state, partition, delivery))
+            if (IsDeliveryDue(state, partition, delivery))
             {
                 isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
             }
@@ -165,7 +166,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// Whether a delivery can achieve more than the last partial one: the owners or the reachable ones have changed, or
     /// there are new rows.
     /// </summary>
-    private bool IsDue(TableState state, long partition, Delivery planned)
+    private bool IsDeliveryDue(TableState state, long partition, Delivery planned)
     {
         // No owner is reachable.
         if (planned.Reached == 0)

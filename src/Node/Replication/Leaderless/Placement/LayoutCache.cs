@@ -61,6 +61,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>The layout of a table, by the revision that created it; null when this node knows none.</summary>
     public TableLayout? Of(long table) => Find(table)?.Layout;
 
+    /// <summary>The disks that own any partition of a table; empty when this node knows no layout.</summary>
+    public IReadOnlyList<Disk> OwnersOf(long table) => Find(table)?.Owners ?? [];
+
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
     public ReplicaSet ReplicasOf(long partition)
     {
@@ -287,6 +290,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
         /// <summary>The replica set of each partition, built on first use.</summary>
         public ReplicaSet?[] ReplicaSets { get; } = new ReplicaSet?[layout.Partitions.Length];
+
+        /// <summary>The disks that own any partition, found on first use.</summary>
+        public Disk[] Owners => field ??= [.. layout.Partitions.SelectMany(partition => partition.Owners).Distinct()];
 
         public bool IsPersisted { get; set; }
     }

@@ -24,6 +24,9 @@ internal sealed partial class Placement(
     // The delay before a retry, and the margin beyond a poll's own timeout.
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>The last result of <see cref="Count"/>, so that a scrape of an idle node walks no partitions.</summary>
+    private volatile CachedCounts? _counts;
+
     /// <summary>
     /// How many members have a weight above 0, and so may own partitions. One that has not reported its weight counts
     /// with the default.
@@ -89,13 +92,30 @@ internal sealed partial class Placement(
     /// </summary>
     public (int Owned, int Moving, int Degraded) Count()
     {
+        // A node without placed tables must not open its replica for this.
+        if (services.Tables.Placed.Count == 0)
+        {
+            return default;
+        }
+
+        var inputs = services.ReadJobInputs();
+        if (_counts is not { } cached || cached.Inputs != inputs)
+        {
+            _counts = cached = new CachedCounts(inputs, CountPartitions());
+        }
+
+        return cached.Counts;
+    }
+
+    private (int Owned, int Moving, int Degraded) CountPartitions()
+    {
         var all = services
             .Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? [])
             .ToList();
         var settings = SettingsWithDisksOf(all);
 
-        // Each member with its present disk. A node without placed tables need not look them up.
-        var members = all.Count == 0 ? [] : services.Gossip.Members.Select(settings.CandidateOf).ToList();
+        // Each member with its present disk.
+        var members = services.Gossip.Members.Select(settings.CandidateOf).ToList();
         return (
             Owned: all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
             Moving: all.Count(layout => layout.IsMoving),
@@ -112,9 +132,8 @@ internal sealed partial class Placement(
     /// </summary>
     public bool NeedsRefill(Table table)
     {
-        var layout = services.Layouts.Of(table.Created);
         var localDisk = services.Layouts.LocalDisk;
-        return layout?.Partitions.Any(one => one.Owners.Any(IsFormerLocalDisk)) == true;
+        return services.Layouts.OwnersOf(table.Created).Any(IsFormerLocalDisk);
 
         // The id 0 means that the node had not reported a disk yet, so nothing was lost.
         bool IsFormerLocalDisk(Disk disk) => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0;
@@ -223,4 +242,6 @@ internal sealed partial class Placement(
 
         return false;
     }
+
+    private sealed record CachedCounts(JobInputs Inputs, (int Owned, int Moving, int Degraded) Counts);
 }

@@ -25,6 +25,10 @@ internal sealed partial class AntiEntropy
     /// <summary>Makes all comparisons with a node due again.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
+    /// <summary>Whether <see cref="CompareDueAsync"/> may find any work. This visits no table.</summary>
+    public bool MayBeDue(string node, bool includeVoterTables) =>
+        TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
+
     /// <summary>Runs the due comparisons with a node, until one fails. One call for a node may run at a time.</summary>
     /// <param name="node">The node.</param>
     /// <param name="includeVoterTables">
@@ -34,17 +38,7 @@ internal sealed partial class AntiEntropy
     /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
-        var inputs = (
-            services.ReadJobInputs(),
-            includeVoterTables,
-            _requestedAt.GetValueOrDefault(node),
-            Volatile.Read(ref _unscheduledChanges)
-        );
-        if (TimeLeft(_idle.GetValueOrDefault(node), inputs) > TimeSpan.Zero)
-        {
-            return;
-        }
-
+        var inputs = InputsOf(node, includeVoterTables);
         var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
         var voterTables = includeVoterTables ? services.Tables.FullyReplicated : [];
         foreach (var table in voterTables.Concat(services.Tables.Placed))
@@ -59,6 +53,14 @@ internal sealed partial class AntiEntropy
 
         _idle[node] = idle;
     }
+
+    private (JobInputs, bool, long RequestedAt, long Changes) InputsOf(string node, bool includeVoterTables) =>
+        (
+            services.ReadJobInputs(),
+            includeVoterTables,
+            _requestedAt.GetValueOrDefault(node),
+            Volatile.Read(ref _unscheduledChanges)
+        );
 
     /// <summary>Runs the due comparisons of one table with a node.</summary>
     /// <returns>The time until the next one is due; null if one has failed.</returns>

@@ -55,6 +55,9 @@ internal sealed class ReplicaMaintenance(
     /// <summary>The inputs with which the index of conflicts was last filled.</summary>
     private (JobInputs, long OverflowResets)? _indexedWith;
 
+    private (JobInputs, long OverflowResets) IndexInputs =>
+        (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
+
     /// <summary>Starts the loop.</summary>
     public void Start() =>
         _running = BackgroundTasks.RunAsync(
@@ -141,7 +144,8 @@ internal sealed class ReplicaMaintenance(
             // get its vote, because it must fetch their rows first. Placed tables may be on any member.
             var needsVoterTables = isVoter || transition.IsPending(members);
             var includeVoterTables = needsVoterTables && members.Nodes.Contains(node);
-            if (includeVoterTables || services.Tables.Placed.Count > 0)
+            var hasTables = includeVoterTables || services.Tables.Placed.Count > 0;
+            if (hasTables && antiEntropy.MayBeDue(node, includeVoterTables))
             {
                 StartJobIfIdle(
                     $"compare {node}",
@@ -162,8 +166,17 @@ internal sealed class ReplicaMaintenance(
     /// <summary>Starts the remaining jobs, each when it is due.</summary>
     private void StartUpkeep()
     {
-        StartJobIfIdle("index", IndexConflictsAsync);
-        StartJobIfIdle("hinted rows", hintedRows.RunAsync);
+        // Starting a job wakes another thread, which costs an idle node more than these checks do.
+        if (!IsRunning("index") && IndexInputs != _indexedWith)
+        {
+            StartJobIfIdle("index", IndexConflictsAsync);
+        }
+
+        if (!IsRunning("hinted rows") && hintedRows.IsDue)
+        {
+            StartJobIfIdle("hinted rows", hintedRows.RunAsync);
+        }
+
         if (services.Layouts.Rows.IsLeader)
         {
             StartJobIfIdle("moves", mover.RunAsync);
@@ -272,12 +285,7 @@ internal sealed class ReplicaMaintenance(
     /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>
     private async Task IndexConflictsAsync(CancellationToken stop)
     {
-        var inputs = (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
-        if (inputs == _indexedWith)
-        {
-            return;
-        }
-
+        var inputs = IndexInputs;
         foreach (
             var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions())
         )
@@ -306,10 +314,12 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
+    private bool IsRunning(string name) => _jobs.TryGetValue(name, out var job) && !job.IsCompleted;
+
     /// <summary>Starts a job, unless the previous one of that name is still running.</summary>
     private void StartJobIfIdle(string name, Func<CancellationToken, Task> job)
     {
-        if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)
+        if (!IsRunning(name))
         {
             // A job that fails is due again in the next iteration.
             _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_stopping.Token));
