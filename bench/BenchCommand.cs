@@ -29,6 +29,7 @@ internal static partial class BenchCommand
             Restart(),
             Feeds(),
             BetweenSites(),
+            MergedRows(),
             OfDevices(),
             OfBacklog(),
             Documents(),

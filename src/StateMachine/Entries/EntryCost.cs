@@ -267,7 +267,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
         CountEach(
             SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row),
-            change => CountReplacement(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length)
+            change => CountReplacement(change.Table, SharedRecord.KeyOf(change.Record).Span, change.Record.Length)
         );
     }
 

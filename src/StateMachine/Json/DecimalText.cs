@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.IO.Hashing;
 using System.Numerics;
 using System.Text;
 
@@ -106,6 +107,10 @@ internal readonly struct DecimalText
                 NumberFormatInfo.InvariantInfo,
                 $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}"
             );
+
+    /// <summary>A hash that is the same for equal numbers.</summary>
+    public ulong CanonicalHash(ulong seed) =>
+        XxHash3.HashToUInt64(_digits.AsSpan().TrimEnd((byte)'0'), (long)seed + (Sign() * ((4 * Magnitude) + 1)));
 
     /// <summary>Adds exactly. The sum has as many decimals as the operand with more: 1.50 + 1 is 2.50.</summary>
     /// <param name="other">What is added.</param>

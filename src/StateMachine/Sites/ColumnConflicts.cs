@@ -59,18 +59,15 @@ internal static class ColumnConflicts
                     break;
                 // A map: each member is a plain value of its own. Sums and sets merge without a loss.
                 case (MergedColumn.Collection { IsMap: true } map, MergedColumn.Collection rivalMap):
-                    foreach (var (member, writes) in map.Items)
+                    foreach (var members in map.Items.Differences(rivalMap.Items))
                     {
-                        if (!rivalMap.Items.TryGetValue(member, out var rivalWrites))
+                        if (
+                            members is ({ LastWrite: var write }, { LastWrite: var rivalWrite })
+                            && !side.Seen.Has(rivalWrite.Key)
+                            && Loses(write, rivalWrite)
+                        )
                         {
-                            continue;
-                        }
-
-                        // A member's writes are sorted by stamp, and the last one is its value.
-                        var rivalWrite = rivalWrites.Last();
-                        if (!side.Seen.Has(rivalWrite.Key) && Loses(writes.Last(), rivalWrite))
-                        {
-                            yield return (writes.Last().Key, rivalWrite.Key);
+                            yield return (write.Key, rivalWrite.Key);
                         }
                     }
 
@@ -90,9 +87,7 @@ internal static class ColumnConflicts
             column switch
             {
                 MergedColumn.Latest latest => latest.Stamp == write,
-                MergedColumn.Collection { IsMap: true } map => map.Items.Values.Any(writes =>
-                    writes.ContainsKey(write)
-                ),
+                MergedColumn.Collection { IsMap: true } map => map.Items.SelectMany(static item => item.Writes).Any(one => one.Key == write),
                 _ => false,
             }
         );

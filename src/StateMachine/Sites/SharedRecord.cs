@@ -136,7 +136,17 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>Decodes a record. <see cref="Sender"/> is skipped; <see cref="SenderOf"/> reads it.</summary>
     /// <exception cref="InvariantException">The record is malformed.</exception>
-    public static SharedRecord Read(ReadOnlyMemory<byte> record)
+    public static SharedRecord Read(ReadOnlyMemory<byte> record) =>
+        ReadWithoutVersions(record, out var versions) with
+        {
+            Versions = ReplicaRecord.Read(versions),
+        };
+
+    /// <summary>The <see cref="Key"/> of a record, without decoding its versions.</summary>
+    public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> record) => ReadWithoutVersions(record, out _).Key;
+
+    /// <summary>Decodes all of a record but its versions, whose bytes it returns.</summary>
+    internal static SharedRecord ReadWithoutVersions(ReadOnlyMemory<byte> record, out ReadOnlyMemory<byte> versions)
     {
         var reader = new SpanReader(record.Span, "shared record");
         var format = reader.U8("format");
@@ -150,8 +160,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
 
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
-        var versions = ReplicaRecord.Read(record[reader.Offset..]);
-        return new SharedRecord(key, versions) { Expiries = expiries, Agreed = agreed };
+        versions = record[reader.Offset..];
+        return new SharedRecord(key, RowVersions.None) { Expiries = expiries, Agreed = agreed };
     }
 
     /// <summary>Merges its versions with those of another record of the row.</summary>

@@ -126,19 +126,38 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         // Only the branches in which the column has the chosen form take part.
         var present = states
             .Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
-            .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Collection)one.Column!)))
+            .Select(static one => (one.Seen, ((MergedColumn.Collection)one.Column!).Items))
             .ToList();
-        var joined = new ItemIndex(MergedColumn.Collection.None(isMap));
-        foreach (var (identity, item) in present.SelectMany(static one => one.Items.All))
+        // An item that all of them have with the same writes stays as it is, so only the others are decided.
+        var common = present.Skip(1).Aggregate(present[0].Items, static (all, one) => all.Intersect(one.Items));
+        var joined = new ItemIndex(new MergedColumn.Collection(isMap, common));
+        var others = present.SelectMany(one => one.Items.Except(common));
+        if (joined.HasUnitedSpellings || others.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
         {
-            foreach (var (stamp, value) in item.Writes)
+            // A branch has a common item in a second spelling, and the writes of both must be decided together.
+            common = ItemList.Empty;
+            joined = new ItemIndex(MergedColumn.Collection.None(isMap));
+        }
+
+        var differing = present.ConvertAll(one =>
+            (
+                one.Seen,
+                Items: new ItemIndex(new MergedColumn.Collection(isMap, ItemList.Empty.With(one.Items.Except(common))))
+            )
+        );
+        foreach (var (_, items) in differing)
+        {
+            foreach (var name in items.NamesExcept([]))
             {
-                var survives = present.TrueForAll(other =>
-                    !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true
-                );
-                if (survives)
+                foreach (var (stamp, value) in items.Find(name)!.Writes)
                 {
-                    joined.Add(identity, item.Text, stamp, value);
+                    var survives = differing.TrueForAll(other =>
+                        !other.Seen.Has(stamp) || other.Items.Find(name)?.Writes.ContainsKey(stamp) == true
+                    );
+                    if (survives)
+                    {
+                        joined.Add(name, stamp, value);
+                    }
                 }
             }
         }

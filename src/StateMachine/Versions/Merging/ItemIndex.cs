@@ -1,109 +1,223 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>An element of a set, or a member of a map.</summary>
+/// <summary>Names an element of a set, or a member of a map.</summary>
+/// <param name="Identity">The canonical text of the element, or of the member's name.</param>
+/// <param name="Text">One spelling of it, as JSON.</param>
+internal readonly record struct ItemName(string Identity, string Text)
+{
+    public static ItemName Of(string text) => new(JsonIdentity.Of(text), text);
+
+    public static ItemName OfElement(JsonElement element) => new(JsonIdentity.Of(element), element.GetRawText());
+
+    public static ItemName OfMember(JsonProperty member) => Of(JsonIdentity.Quote(member.Name));
+}
+
+/// <summary>An item that is decoded, so that it can be changed.</summary>
 /// <param name="Text">The element, or the member's name, as JSON.</param>
 /// <param name="Writes">
 /// The concurrent writes that added it, each with the member's value, which is empty for an element.
 /// </param>
-internal sealed record Item(string Text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> Writes);
+internal sealed record OpenItem(string Text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> Writes);
 
 /// <summary>
 /// A mutable view of the items of a set or a map column. They are keyed by their <see cref="JsonIdentity"/>, a
 /// canonical text, so that different spellings of one JSON value are one item.
 /// </summary>
+/// <remarks>
+/// Decoding an item and computing its identity is slow. So a stored item is only indexed by a hash of its identity, and
+/// is opened when a caller names an item with that hash.
+/// </remarks>
 internal sealed class ItemIndex
 {
-    private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none = ImmutableSortedDictionary<
-        Stamp,
-        ReadOnlyMemory<byte>
-    >.Empty;
+    private readonly MergedColumn.Collection _stored;
 
-    private readonly Dictionary<string, Item> _items = new(StringComparer.Ordinal);
-    private readonly bool _isMap;
+    // For each hash, the position of the first stored item that has it. All later ones with that hash are open.
+    private readonly Dictionary<ulong, int> _positions;
+    private readonly HashSet<int> _openedPositions = [];
+    private readonly Dictionary<string, OpenItem> _open = new(StringComparer.Ordinal);
 
-    /// <summary>Copies the items of a column.</summary>
+    /// <summary>Starts with the items of a column.</summary>
     public ItemIndex(MergedColumn.Collection column)
     {
-        _isMap = column.IsMap;
-        foreach (var (text, writes) in column.Items)
+        _stored = column;
+        _positions = new Dictionary<ulong, int>(column.Items.Count);
+        for (var at = 0; at < column.Items.Count; at++)
         {
-            // A row in the form of version 0.2.0 may have one item in two spellings, such as 1.0 and 1. Their writes
-            // are united.
-            var identity = JsonIdentity.Of(text);
-            _items[identity] = Find(identity) is { } known
-                ? known with
-                {
-                    Writes = known.Writes.SetItems(writes),
-                }
-                : new Item(text, writes);
+            var hash = JsonIdentity.HashOf(column.Items[at].Utf8Text);
+            if (!_positions.TryAdd(hash, at))
+            {
+                Open(_positions[hash]);
+                Open(at);
+            }
         }
+
+        HasUnitedSpellings = _open.Count < _openedPositions.Count;
     }
 
-    /// <summary>All items.</summary>
-    public IReadOnlyDictionary<string, Item> All => _items;
+    /// <summary>
+    /// Whether the column had one item in two spellings, such as 1.0 and 1, as a row in the form of version 0.2.0 may.
+    /// Their writes are united.
+    /// </summary>
+    public bool HasUnitedSpellings { get; }
 
     /// <summary>
-    /// Lists the elements of an array, or the members of an object. <c>Identity</c> is the canonical text of the
-    /// element or of the member's name, and <c>Text</c> is the spelling to store. <c>Value</c> is the member's value,
-    /// and is empty for an element.
+    /// Lists the elements of an array, or the members of an object. <c>Value</c> is the member's value, and is empty
+    /// for an element.
     /// </summary>
-    public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Value)> ItemsOf(JsonElement value) =>
+    public static IEnumerable<(ItemName Name, ReadOnlyMemory<byte> Value)> ItemsOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.Array
+            ? value.EnumerateArray().Select(ItemOf)
+            : value.EnumerateObject().Select(ItemOf);
+
+    /// <summary>
+    /// Like <see cref="ItemsOf"/>, without those that are stored with exactly these bytes and have not been opened.
+    /// </summary>
+    /// <param name="value">An array or an object.</param>
+    /// <param name="unchanged">Receives the positions of the stored items that were left out.</param>
+    public IEnumerable<(ItemName Name, ReadOnlyMemory<byte> Value)> ChangedItemsOf(
+        JsonElement value,
+        HashSet<int> unchanged
+    ) =>
         value.ValueKind == JsonValueKind.Array
             ? value
                 .EnumerateArray()
-                .Select(static one => (JsonIdentity.Of(one), one.GetRawText(), ReadOnlyMemory<byte>.Empty))
+                .Where(element => !IsUnchanged(JsonIdentity.BytesOf(element), memberValue: [], unchanged))
+                .Select(ItemOf)
             : value
                 .EnumerateObject()
-                .Select(static one => (Name: JsonIdentity.Quote(one.Name), one.Value))
-                .Select(static one =>
-                    (one.Name, one.Name, (ReadOnlyMemory<byte>)JsonIdentity.BytesOf(one.Value).ToArray())
-                );
+                .Where(member => !IsUnchanged(QuotedNameOf(member), JsonIdentity.BytesOf(member.Value), unchanged))
+                .Select(ItemOf);
+
+    /// <summary>The names of all items, except for the stored ones at these positions.</summary>
+    public List<ItemName> NamesExcept(HashSet<int> positions)
+    {
+        var excluded = _openedPositions
+            .Where(positions.Contains)
+            .Select(at => JsonIdentity.Of(_stored.Items[at].Text))
+            .ToHashSet(StringComparer.Ordinal);
+        for (var at = 0; at < _stored.Items.Count; at++)
+        {
+            if (!positions.Contains(at))
+            {
+                Open(at);
+            }
+        }
+
+        return
+        [
+            .. _open
+                .Where(item => !excluded.Contains(item.Key))
+                .Select(static item => new ItemName(item.Key, item.Value.Text)),
+        ];
+    }
 
     /// <summary>An item; null when it is not there.</summary>
-    public Item? Find(string identity) => _items.GetValueOrDefault(identity);
+    public OpenItem? Find(ItemName name)
+    {
+        var areAllOpen = _openedPositions.Count == _stored.Items.Count;
+        if (!areAllOpen && _positions.TryGetValue(JsonIdentity.HashOf(Encoding.UTF8.GetBytes(name.Text)), out var at))
+        {
+            Open(at);
+        }
+
+        return _open.GetValueOrDefault(name.Identity);
+    }
 
     /// <summary>
     /// Adds a write to those that the item already has. If they spell the item differently, all replicas keep the
     /// lowest text.
     /// </summary>
-    public void Add(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
+    public void Add(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
     {
-        var known = Find(identity) ?? new Item(text, _none);
-        _items[identity] = new Item(
-            string.CompareOrdinal(known.Text, text) < 0 ? known.Text : text,
+        var known = Find(name) ?? new OpenItem(name.Text, Item.NoWrites);
+        _open[name.Identity] = new OpenItem(
+            string.CompareOrdinal(known.Text, name.Text) < 0 ? known.Text : name.Text,
             known.Writes.SetItem(stamp, memberValue)
         );
     }
 
     /// <summary>Adds an item with a single write, which replaces all that it had.</summary>
-    public void Set(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
-        _items[identity] = new Item(Find(identity)?.Text ?? text, _none.SetItem(stamp, memberValue));
+    public void Set(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
+        _open[name.Identity] = new OpenItem(Find(name)?.Text ?? name.Text, Item.NoWrites.SetItem(stamp, memberValue));
 
     /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
-    public void Remove(string identity, VersionVector? seen = null)
+    public void Remove(ItemName name, VersionVector? seen = null)
     {
-        // Remove the item, and put it back if it has writes that the remover had not seen.
+        // The item stays if it has writes that the remover had not seen.
         if (
-            _items.Remove(identity, out var item)
+            Find(name) is { } item
             && seen is not null
             && item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp))) is { IsEmpty: false } left
         )
         {
-            _items[identity] = item with { Writes = left };
+            _open[name.Identity] = item with { Writes = left };
+        }
+        else
+        {
+            _open.Remove(name.Identity);
         }
     }
 
     /// <summary>The column with these items.</summary>
-    public MergedColumn.Collection ToColumn() =>
-        new(
-            _isMap,
-            _items.Values.ToImmutableSortedDictionary(
-                static item => item.Text,
-                static item => item.Writes,
-                StringComparer.Ordinal
-            )
+    public MergedColumn.Collection ToColumn()
+    {
+        var changes = _open.Values.ToDictionary(
+            static item => item.Text,
+            static item => item.Writes,
+            StringComparer.Ordinal
         );
+        foreach (var at in _openedPositions)
+        {
+            // Unless it is among the open items, it was removed, or has another spelling now.
+            changes.TryAdd(_stored.Items[at].Text, Item.NoWrites);
+        }
+
+        return _stored with
+        {
+            Items = _stored.Items.With(changes.Select(static item => Item.Of(item.Key, item.Value))),
+        };
+    }
+
+    private static (ItemName Name, ReadOnlyMemory<byte> Value) ItemOf(JsonElement element) =>
+        (ItemName.OfElement(element), default);
+
+    private static (ItemName Name, ReadOnlyMemory<byte> Value) ItemOf(JsonProperty member) =>
+        (ItemName.OfMember(member), JsonIdentity.BytesOf(member.Value).ToArray());
+
+    private static byte[] QuotedNameOf(JsonProperty member) =>
+        [(byte)'"', .. JsonMarshal.GetRawUtf8PropertyName(member), (byte)'"'];
+
+    private bool IsUnchanged(ReadOnlySpan<byte> text, ReadOnlySpan<byte> memberValue, HashSet<int> unchanged)
+    {
+        var isUnchanged =
+            _positions.TryGetValue(JsonIdentity.HashOf(text), out var at)
+            && !_openedPositions.Contains(at)
+            && _stored.Items[at].Utf8Text.SequenceEqual(text)
+            && _stored.Items[at].LastWrite.Value.Span.SequenceEqual(memberValue);
+        if (isUnchanged)
+        {
+            unchanged.Add(at);
+        }
+
+        return isUnchanged;
+    }
+
+    // Moves a stored item among the open ones, unless that has happened before.
+    private void Open(int position)
+    {
+        if (!_openedPositions.Add(position))
+        {
+            return;
+        }
+
+        var item = _stored.Items[position];
+        var name = ItemName.Of(item.Text);
+        var known = _open.GetValueOrDefault(name.Identity) ?? new OpenItem(name.Text, Item.NoWrites);
+        _open[name.Identity] = known with { Writes = known.Writes.SetItems(item.Writes) };
+    }
 }

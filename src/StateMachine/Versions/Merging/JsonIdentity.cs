@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
@@ -47,12 +48,65 @@ internal static class JsonIdentity
         return value is null ? Encoding.UTF8.GetString(json.Span) : Of(value.RootElement);
     }
 
+    /// <summary>A hash that is equal for values with the same identity. It is much quicker to compute.</summary>
+    public static ulong HashOf(ReadOnlySpan<byte> json)
+    {
+        if (json is [(byte)'"', .. var text, (byte)'"'] && !text.Contains((byte)'\\'))
+        {
+            return XxHash3.HashToUInt64(text);
+        }
+
+        try
+        {
+            var reader = new Utf8JsonReader(json);
+            reader.Read();
+            return HashOf(ref reader, seed: 0);
+        }
+        catch (Exception invalid) when (invalid is JsonException or InvalidOperationException)
+        {
+            return XxHash3.HashToUInt64(json);
+        }
+    }
+
     /// <summary>A string as JSON, which is its identity too.</summary>
     public static string Quote(string text)
     {
         var json = new System.Buffers.ArrayBufferWriter<byte>();
         UserJson.WriteString(json, text);
         return Encoding.UTF8.GetString(json.WrittenSpan);
+    }
+
+    // Hashes the value that starts at the reader's token, and leaves the reader at the value's last token.
+    private static ulong HashOf(ref Utf8JsonReader reader, ulong seed)
+    {
+        var hash = seed + (ulong)reader.TokenType;
+        switch (reader.TokenType)
+        {
+            case JsonTokenType.StartObject:
+                // A sum does not depend on the order of the members.
+                while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
+                {
+                    var name = HashOf(ref reader, seed);
+                    reader.Read();
+                    hash += HashOf(ref reader, name);
+                }
+
+                return hash;
+            case JsonTokenType.StartArray:
+                while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+                {
+                    hash = HashOf(ref reader, hash);
+                }
+
+                return hash;
+            case JsonTokenType.String or JsonTokenType.PropertyName when reader.ValueIsEscaped:
+                var text = new byte[reader.ValueSpan.Length];
+                return XxHash3.HashToUInt64(text.AsSpan(0, reader.CopyString(text)), (long)seed);
+            case JsonTokenType.Number when DecimalText.TryParse(reader.ValueSpan, out var number):
+                return number.CanonicalHash(hash);
+            default:
+                return XxHash3.HashToUInt64(reader.ValueSpan, (long)seed);
+        }
     }
 
     private static StringBuilder Append(StringBuilder text, JsonElement value)

@@ -1,5 +1,7 @@
+using System.Buffers;
 using System.Collections.Immutable;
 using System.Text;
+using System.Text.Unicode;
 using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
@@ -163,35 +165,39 @@ internal abstract record MergedColumn
 
     /// <summary>A set or a map. Each element or member stays as long as one of its writes is left.</summary>
     /// <param name="IsMap">Whether it is a map.</param>
-    /// <param name="Items">
-    /// Keyed by the element's JSON, or by the member's name as JSON: its writes, each with its value.
-    /// </param>
-    public sealed record Collection(
-        bool IsMap,
-        ImmutableSortedDictionary<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>> Items
-    ) : MergedColumn
+    /// <param name="Items">Its elements or members.</param>
+    public sealed record Collection(bool IsMap, ItemList Items) : MergedColumn
     {
         public override ReadOnlyMemory<byte>? Value
         {
             get
             {
-                var json = new StringBuilder().Append(IsMap ? '{' : '[');
-                foreach (var (item, writes) in Items)
+                var json = new ArrayBufferWriter<byte>();
+                json.Write(IsMap ? "{"u8 : "["u8);
+                foreach (var item in Items)
                 {
                     // A comma goes before every item but the first, which follows the opening bracket.
-                    json.Append(json.Length > 1 ? "," : "").Append(item);
+                    json.Write(json.WrittenCount > 1 ? ","u8 : default);
+                    json.Write(item.Utf8Text);
                     if (IsMap)
                     {
-                        // The writes are sorted by stamp, so of concurrent values the latest is shown.
-                        json.Append(':').Append(Encoding.UTF8.GetString(writes.Last().Value.Span));
+                        json.Write(":"u8);
+                        json.Write(item.LastWrite.Value.Span);
                     }
                 }
 
-                return Encoding.UTF8.GetBytes(json.Append(IsMap ? '}' : ']').ToString());
+                json.Write(IsMap ? "}"u8 : "]"u8);
+                // Bytes of a member's value that are no UTF-8 become replacement characters.
+                return Utf8.IsValid(json.WrittenSpan)
+                    ? json.WrittenMemory
+                    : Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(json.WrittenSpan));
             }
         }
 
         internal override int Rank => IsMap ? 3 : 2;
+
+        /// <summary>A column without items.</summary>
+        public static Collection None(bool isMap) => new(isMap, ItemList.Empty);
 
         /// <summary>Returns a copy with exactly these items. Unchanged items keep their writes.</summary>
         /// <param name="items">Each element's JSON with an empty value, or each member's name and value.</param>
@@ -203,63 +209,45 @@ internal abstract record MergedColumn
             in Stamp stamp
         )
         {
-            // Clear returns an empty dictionary with the same key order; Items itself is immutable.
-            var written = Items.Clear();
-            foreach (var (item, memberValue) in items)
+            var known = Items.ToDictionary(static item => item.Text, StringComparer.Ordinal);
+            var written = new Dictionary<string, Item>(StringComparer.Ordinal);
+            foreach (var (text, memberValue) in items)
             {
-                var isSame =
+                written[text] =
                     rowExisted
-                    && Items.TryGetValue(item, out var writes)
-                    && writes.Last().Value.Span.SequenceEqual(memberValue.Span);
-                written = written.SetItem(item, isSame ? Items[item] : _noWrites.SetItem(stamp, memberValue));
+                    && known.TryGetValue(text, out var item)
+                    && item.LastWrite.Value.Span.SequenceEqual(memberValue.Span)
+                        ? item
+                        : Item.Of(text, Item.NoWrites.SetItem(stamp, memberValue));
             }
 
             return this with
             {
-                Items = written,
+                Items = ItemList.Empty.With(written.Values),
             };
         }
 
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
         {
-            var otherItems = (other as Collection)?.Items ?? Items.Clear();
-            var merged = Items.Clear().ToBuilder();
-            foreach (var item in Items.Keys.Union(otherItems.Keys))
+            var changes = new List<Item>();
+            foreach (var (item, otherItem) in Items.Differences((other as Collection)?.Items ?? ItemList.Empty))
             {
-                var writes = Items.GetValueOrDefault(item, _noWrites);
-                var otherWrites = otherItems.GetValueOrDefault(item, _noWrites);
+                var writes = Item.NoWrites.SetItems(item?.Writes ?? []);
+                var otherWrites = Item.NoWrites.SetItems(otherItem?.Writes ?? []);
                 // A dot is the stamp of a write. One that only one side has stays, unless the other side has seen it,
                 // and so must have removed it.
                 var kept = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);
-                if (!kept.IsEmpty)
-                {
-                    merged[item] = _noWrites.AddRange(
-                        kept.Select(dot =>
-                            KeyValuePair.Create(
-                                dot,
-                                writes.TryGetValue(dot, out var memberValue) ? memberValue : otherWrites[dot]
-                            )
-                        )
-                    );
-                }
+                var merged = kept.ToImmutableSortedDictionary(
+                    static dot => dot,
+                    dot => writes.TryGetValue(dot, out var memberValue) ? memberValue : otherWrites[dot]
+                );
+                changes.Add(Item.Of((item ?? otherItem!.Value).Text, merged));
             }
 
             return this with
             {
-                Items = merged.ToImmutable(),
+                Items = Items.With(changes),
             };
         }
-
-        private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _noWrites =
-            ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
-
-        /// <summary>A column without items.</summary>
-        public static Collection None(bool isMap) =>
-            new(
-                isMap,
-                ImmutableSortedDictionary.Create<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>>(
-                    StringComparer.Ordinal
-                )
-            );
     }
 }

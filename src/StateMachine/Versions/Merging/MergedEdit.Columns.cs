@@ -65,16 +65,19 @@ public sealed partial class MergedEdit
     {
         var items = OpenCollection(name);
         var specified = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
+        // Without a context, an item that is stored with exactly these bytes is unchanged, and needs no closer look.
+        var unchanged = new HashSet<int>();
+        var listed = read is null ? items.ChangedItemsOf(value, unchanged) : ItemIndex.ItemsOf(value);
+        foreach (var (item, memberValue) in listed)
         {
-            specified.Add(identity);
+            specified.Add(item.Identity);
             // An element of a set has an empty memberValue. An item's last write is the one that reads show.
             var isSame =
-                read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
-                ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
+                read?.Has(name, item.Identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
+                ?? (items.Find(item) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
             if (!isSame)
             {
-                items.Set(identity, text, _writerStamp, memberValue);
+                items.Set(item, _writerStamp, memberValue);
             }
         }
 
@@ -82,9 +85,9 @@ public sealed partial class MergedEdit
         // whose version vector has origins, has also seen the items of the column's earlier value, even if the row did
         // not store them yet. So their stamp, the seed, counts as seen.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
-        foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
+        foreach (var item in items.NamesExcept(unchanged).Where(item => !specified.Contains(item.Identity)))
         {
-            items.Remove(identity, seen);
+            items.Remove(item, seen);
         }
     }
 
@@ -93,14 +96,14 @@ public sealed partial class MergedEdit
     {
         foreach (var member in patch.EnumerateObject())
         {
-            var name = JsonIdentity.Quote(member.Name);
+            var name = ItemName.OfMember(member);
             if (member.Value.ValueKind == JsonValueKind.Null)
             {
                 items.Remove(name);
             }
             else
             {
-                items.Set(name, name, _writerStamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
+                items.Set(name, _writerStamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
             }
         }
     }

@@ -54,9 +54,9 @@ public sealed partial class MergedEdit
         {
             _seen = _seen.With(SeedOf(name));
             using var value = JsonIdentity.Parse(earlier);
-            foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
+            foreach (var (item, memberValue) in ItemIndex.ItemsOf(value.RootElement))
             {
-                items.Set(identity, text, SeedOf(name), memberValue);
+                items.Set(item, SeedOf(name), memberValue);
             }
         }
 

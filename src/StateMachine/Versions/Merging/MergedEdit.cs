@@ -182,11 +182,11 @@ public sealed partial class MergedEdit
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
         OpenCollection(column)
-            .Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, memberValue: default);
+            .Set(NameOf(element), _writerStamp, memberValue: default);
 
     /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
-        OpenCollection(column).Remove(JsonIdentity.Of(element));
+        OpenCollection(column).Remove(NameOf(element));
 
     /// <summary>
     /// Finishes the write, and returns the new row. It has a branch (the columns as this write left them) if all
@@ -217,6 +217,9 @@ public sealed partial class MergedEdit
         ConvertToUnbranched();
         return new MergedRow(seen, [_writerStamp], _originalStamp, head, _columns.ToImmutable());
     }
+
+    private static ItemName NameOf(ReadOnlyMemory<byte> element) =>
+        new(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span));
 
     private void ConvertToUnbranched()
     {

@@ -209,18 +209,7 @@ internal static class MergedRowCodec
                 break;
             case MergedColumn.Collection collection:
                 writer.U8(collection.IsMap ? MapKind : SetKind);
-                writer.U32((uint)collection.Items.Count);
-                foreach (var (item, writes) in collection.Items)
-                {
-                    writer.LongBytes(Encoding.UTF8.GetBytes(item));
-                    writer.U16(writes.Count, LimitMessage);
-                    foreach (var (stamp, memberValue) in writes)
-                    {
-                        Write(writer, stamp);
-                        writer.LongBytes(memberValue.Span);
-                    }
-                }
-
+                collection.Items.Write(writer);
                 break;
             default:
                 throw new InvariantException($"no form for {column}");
@@ -252,24 +241,6 @@ internal static class MergedRowCodec
             return new MergedColumn.Sum(parts.ToImmutable());
         }
 
-        var collection = MergedColumn.Collection.None(kind == MapKind);
-        var items = collection.Items.ToBuilder();
-        for (var left = reader.U32("item count"); left > 0; left--)
-        {
-            var item = Encoding.UTF8.GetString(reader.LongBytes("item"));
-            var writes = ImmutableSortedDictionary.CreateBuilder<Stamp, ReadOnlyMemory<byte>>();
-            for (var writesLeft = reader.U16("write count"); writesLeft > 0; writesLeft--)
-            {
-                var stamp = ReadStamp(ref reader);
-                writes[stamp] = reader.LongBytes("value");
-            }
-
-            items[item] = writes.ToImmutable();
-        }
-
-        return collection with
-        {
-            Items = items.ToImmutable(),
-        };
+        return new MergedColumn.Collection(IsMap: kind == MapKind, ItemList.Read(ref reader));
     }
 }

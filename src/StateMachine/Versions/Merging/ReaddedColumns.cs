@@ -31,7 +31,7 @@ internal static class ReaddedColumns
         var writes = column switch
         {
             MergedColumn.Latest latest => [latest.Stamp],
-            MergedColumn.Collection collection => collection.Items.Values.SelectMany(static item => item.Keys),
+            MergedColumn.Collection collection => collection.Items.SelectMany(static item => item.Writes).Select(static write => write.Key),
             _ => ((MergedColumn.Sum)column)
                 .Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
                 .Where(write => writerSeen.Has(write)),
@@ -65,9 +65,9 @@ internal static class ReaddedColumns
 
         var items = new ItemIndex(MergedColumn.Collection.None(isMap: rule == ColumnRule.Map));
         using var value = JsonIdentity.Parse(json);
-        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
+        foreach (var (item, memberValue) in ItemIndex.ItemsOf(value.RootElement))
         {
-            items.Set(identity, text, latest.Stamp, memberValue);
+            items.Set(item, latest.Stamp, memberValue);
         }
 
         return items.ToColumn();

@@ -1,0 +1,145 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Unicode;
+
+namespace RaftCluster.StateMachine.Versions.Merging;
+
+/// <summary>
+/// An element of a set, or a member of a map, with the concurrent writes that added it. It stays in the form in which
+/// it is stored, because a write or a merge passes most items of a large row on unchanged.
+/// <code>
+/// item = length:u32, text, count:u16, (time:i64, origin:u64, length:u32, JSON) × count
+/// </code>
+/// </summary>
+internal readonly struct Item
+{
+    private const int LengthBytes = sizeof(uint);
+    private const int CountBytes = sizeof(ushort);
+    private const int StampBytes = 2 * sizeof(long);
+
+    private readonly ReadOnlyMemory<byte> _bytes;
+
+    private Item(ReadOnlyMemory<byte> bytes) => _bytes = bytes;
+
+    /// <summary>The writes of an item that has none.</summary>
+    public static ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> NoWrites =>
+        ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
+
+    /// <summary>The stored form.</summary>
+    public ReadOnlySpan<byte> Bytes => _bytes.Span;
+
+    /// <summary>The element, or the member's name, as JSON in UTF-8.</summary>
+    public ReadOnlySpan<byte> Utf8Text => Bytes.Slice(LengthBytes, LengthAt(0));
+
+    /// <summary>The same as a string.</summary>
+    public string Text => Encoding.UTF8.GetString(Utf8Text);
+
+    /// <summary>Whether it has writes. An item without any stands for its removal, and is never stored.</summary>
+    public bool HasWrites => StartOfWrites < _bytes.Length;
+
+    /// <summary>Its writes, the latest last, each with the member's value, which is empty for an element.</summary>
+    public IEnumerable<KeyValuePair<Stamp, ReadOnlyMemory<byte>>> Writes
+    {
+        get
+        {
+            for (var at = StartOfWrites; at < _bytes.Length; at = EndOfWrite(at))
+            {
+                yield return WriteAt(at);
+            }
+        }
+    }
+
+    /// <summary>The latest write, whose value reads show.</summary>
+    public KeyValuePair<Stamp, ReadOnlyMemory<byte>> LastWrite
+    {
+        get
+        {
+            var at = StartOfWrites;
+            while (EndOfWrite(at) is var next && next < _bytes.Length)
+            {
+                at = next;
+            }
+
+            return WriteAt(at);
+        }
+    }
+
+    private int StartOfWrites => LengthBytes + LengthAt(0) + CountBytes;
+
+    /// <summary>Encodes an item.</summary>
+    public static Item Of(string text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> writes)
+    {
+        var writer = new ByteWriter();
+        writer.LongBytes(Encoding.UTF8.GetBytes(text));
+        writer.U16(writes.Count, "an item has no more writes than a row has origins");
+        foreach (var (stamp, value) in writes)
+        {
+            writer.I64(stamp.Time);
+            writer.I64((long)stamp.Origin);
+            writer.LongBytes(value.Span);
+        }
+
+        return new Item(writer.End());
+    }
+
+    /// <summary>Reads and validates an item, which is a slice of the source.</summary>
+    /// <param name="reader">A reader of <paramref name="source"/>.</param>
+    /// <param name="source">The bytes.</param>
+    public static Item Read(ref SpanReader reader, ReadOnlyMemory<byte> source)
+    {
+        var start = reader.Offset;
+        reader.Require(Utf8.IsValid(reader.Slice(reader.U32("item"), "item")), "an item is no UTF-8");
+        var count = reader.U16("write count");
+        reader.Require(count > 0, "an item has no write");
+        Stamp previous = default;
+        for (var at = 0; at < count; at++)
+        {
+            var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
+            reader.Require(at == 0 || stamp > previous, "writes are out of order");
+            _ = reader.Slice(reader.U32("value"), "value");
+            previous = stamp;
+        }
+
+        return new Item(source[start..reader.Offset]);
+    }
+
+    /// <summary>Advances the reader past an item.</summary>
+    public static void Skip(ref SpanReader reader)
+    {
+        _ = reader.Slice(reader.U32("item"), "item");
+        for (var left = reader.U16("write count"); left > 0; left--)
+        {
+            _ = reader.Slice(StampBytes, "stamp");
+            _ = reader.Slice(reader.U32("value"), "value");
+        }
+    }
+
+    /// <summary>Orders two items by their texts, as an ordinal comparison of strings does.</summary>
+    public static int Compare(Item one, Item other)
+    {
+        var text = one.Utf8Text;
+        var otherText = other.Utf8Text;
+        var at = text.CommonPrefixLength(otherText);
+        if (at == text.Length || at == otherText.Length)
+        {
+            return text.Length.CompareTo(otherText.Length);
+        }
+
+        // UTF-16 and UTF-8 have the same order, except among the characters from U+E000 on, which start with 0xEE.
+        return text[at] >= 0xEE && otherText[at] >= 0xEE
+            ? string.CompareOrdinal(one.Text, other.Text)
+            : text[at].CompareTo(otherText[at]);
+    }
+
+    private int LengthAt(int offset) => BinaryPrimitives.ReadInt32LittleEndian(Bytes[offset..]);
+
+    private int EndOfWrite(int start) => start + StampBytes + LengthBytes + LengthAt(start + StampBytes);
+
+    private KeyValuePair<Stamp, ReadOnlyMemory<byte>> WriteAt(int start)
+    {
+        var time = BinaryPrimitives.ReadInt64LittleEndian(Bytes[start..]);
+        var origin = BinaryPrimitives.ReadUInt64LittleEndian(Bytes[(start + sizeof(long))..]);
+        return new(Stamp.At(time, origin), _bytes[(start + StampBytes + LengthBytes)..EndOfWrite(start)]);
+    }
+}
