@@ -182,6 +182,11 @@ public static class ReplicaRecord
         return RowVersions.Of(VersionVector.Of(origins), versions);
     }
 
+    /// <summary>The stamp and the bytes of each branch of a record; none for the kinds without branches.</summary>
+    /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
+    internal static List<(Stamp Stamp, ReadOnlyMemory<byte> Bytes)> BranchesOf(ReadOnlyMemory<byte> record) =>
+        record.Span is [Format, Branched, ..] ? MergedRowCodec.SliceBranches(record[HeadLength..]) : [];
+
     /// <summary>Reads a record without throwing, because a damaged one must fail only its own row.</summary>
     /// <returns>Null when it can't be read.</returns>
     public static RowVersions? TryRead(ReadOnlyMemory<byte> record)

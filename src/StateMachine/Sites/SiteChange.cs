@@ -51,6 +51,12 @@ public enum SiteChangeKind : byte
     /// but this kind is stored.
     /// </summary>
     CopiedLost = 78,
+
+    /// <summary>
+    /// A <c>Row</c> whose record is encoded as a <see cref="RecordDelta"/>. The receiving link rebuilds the record, so
+    /// this kind occurs only in pages, and never in entries.
+    /// </summary>
+    Delta = 79,
 }
 
 /// <summary>

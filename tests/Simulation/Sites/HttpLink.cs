@@ -1,6 +1,8 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Tests.Simulation.Sites;
 
@@ -46,6 +48,7 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
 
                         // A rejection has a random trace id.
                         sites.World.Record(exchange.StatusCode < 400 ? exchange.Sent : []);
+                        CountDeltas(http, message is null ? [] : exchange.Sent);
                         target.Resets.Remove(Reset);
                         Respond(target.Time.HasEnded ? null : message);
                     })
@@ -66,6 +69,23 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
             {
                 time.After(Network.Latency(to, from), () => response.TrySetResult(message));
             }
+        }
+    }
+
+    private void CountDeltas(HttpContext http, byte[] response)
+    {
+        var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+        var isPage = http.Response.ContentType == SitePage.ContentType && response.Length > 0;
+        if (isPage && target.Contains("&from=", StringComparison.Ordinal))
+        {
+            var changes = SiteChange.ReadAll(SitePage.Read(response).Changes);
+            var accept = http.Request.Headers.Accept.ToString();
+            sites.Deltas += changes.Count(static change => change.Kind == SiteChangeKind.Delta);
+            sites.PagesWithoutDeltas +=
+                accept.Contains("format=3", StringComparison.Ordinal)
+                && !accept.Contains("deltas=1", StringComparison.Ordinal)
+                    ? 1
+                    : 0;
         }
     }
 

@@ -59,6 +59,12 @@ internal sealed class LinkedSites : IDisposable
     /// <summary>Whether clients hold their requests back.</summary>
     public bool IsQuiet { get; set; } = true;
 
+    /// <summary>How many rows were sent as deltas.</summary>
+    public int Deltas { get; set; }
+
+    /// <summary>How many pages of the log were sent to links that had not managed to apply their deltas.</summary>
+    public int PagesWithoutDeltas { get; set; }
+
     /// <summary>Starts the nodes that are due and has the logs go on, from now on.</summary>
     public void Beat()
     {

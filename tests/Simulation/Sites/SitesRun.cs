@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Sites;
+
 namespace RaftCluster.Tests.Simulation.Sites;
 
 /// <summary>One run of sites that share tables. The seed draws the clusters and all that happens.</summary>
@@ -16,6 +18,7 @@ internal static class SitesRun
         var clients = new SiteClients(sites, history, world);
         sites.All.ForEach(site => site.Log.Applied = history.NoteApplied);
         await world.RunAsync(() => PlayAsync(sites, history, clients));
+        Console.WriteLine($"{sites.Deltas} deltas, {sites.PagesWithoutDeltas} pages requested again with whole rows");
         return clients.Written;
     }
 
@@ -71,12 +74,16 @@ internal static class SitesRun
             }
         }
 
-        const string Sum = """[{"name":"n","type":"number","merge":"sum","default":0}]""";
+        // The text makes the merged rows long enough to travel as deltas.
+        var sum = $$"""
+            [{"name":"n","type":"number","merge":"sum","default":0},
+            {"name":"text","type":"string","default":"{{new string('x', RecordDelta.MinBaseLength)}}"}]
+            """;
         (string Table, string Json)[] tables =
         [
             (SharedHistory.Newest, Definition(sites, "\"conflicts\":\"newest\"")),
             (SharedHistory.Record, Definition(sites, "\"conflicts\":\"record\"")),
-            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{Sum}")),
+            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{sum}")),
             (SharedHistory.Homes, HomeDefinition(sites, sites.World.Pick(sites.All))),
             (SharedHistory.Marks, Definition(sites, "\"conflicts\":\"newest\"")),
         ];

@@ -12,15 +12,15 @@ namespace RaftCluster.Node.Api;
 /// <param name="id">Its id; 0 if not specified.</param>
 /// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
 /// <param name="accepted">
-/// The newest page format that it accepts; and the id of the list of this site's shared tables that it has cached, so
-/// that the list need not be sent again (null for none).
+/// The newest page format that it accepts; the id of the list of this site's shared tables that it has cached, so that
+/// the list need not be sent again (null for none); and whether it accepts deltas in place of whole rows.
 /// </param>
 internal sealed class SiteChanges(
     RequestContext request,
     string name,
     ulong id,
     ulong? lineage,
-    (byte Format, ulong? List) accepted
+    (byte Format, ulong? List, bool Deltas) accepted
 )
 {
     /// <summary>
@@ -168,6 +168,7 @@ internal sealed class SiteChanges(
             new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
             {
                 Format = Format,
+                SendsDeltas = accepted.Deltas && Format >= PageFormats.Third,
             }
         );
         return null;

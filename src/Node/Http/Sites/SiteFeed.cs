@@ -60,17 +60,19 @@ internal static class SiteFeed
     }
 
     /// <summary>
-    /// Reads two parameters of <c>Accept</c>: the newest page format that the other site accepts, and the id of the
-    /// list of shared tables that it has cached, which then need not be sent again. Older sites send neither.
+    /// Reads the parameters of <c>Accept</c>: the newest page format that the other site accepts, the id of the list of
+    /// shared tables that it has cached, which then need not be sent again, and whether it accepts deltas. Older sites
+    /// send none of them.
     /// </summary>
-    private static (byte Format, ulong? List) AcceptedBy(Call call)
+    private static (byte Format, ulong? List, bool Deltas) AcceptedBy(Call call)
     {
         var parameters = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
             ? accepted.Parameters
             : [];
         return (
             (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
-            SiteIds.Read(Find("list"))
+            SiteIds.Read(Find("list")),
+            Find("deltas") == "1"
         );
 
         string? Find(string name) => parameters.FirstOrDefault(one => one.Name == name)?.Value;

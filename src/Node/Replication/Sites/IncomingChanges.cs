@@ -233,7 +233,7 @@ internal static class IncomingChanges
     /// <summary>
     /// Reports malformed bytes from another site as an error of the link, not as a broken invariant of this node.
     /// </summary>
-    private static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
+    public static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
     {
         try
         {

@@ -12,11 +12,13 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="local">This cluster.</param>
 /// <param name="self">This site.</param>
 /// <param name="followed">The tables whose initial copy is complete. The changes of others are skipped.</param>
-internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed)
+/// <param name="deltas">Expands the page's deltas; null if the link has requested whole rows.</param>
+internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed, DeltaExpander? deltas)
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MaxBytes = 8 << 20;
 
+    private readonly Queue<SiteChange> _pending = new();
     private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Table> _tables = followed.ToDictionary(
         static table => table.Local.Name,
@@ -29,6 +31,12 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
 
     /// <summary>The tables that they change.</summary>
     public IReadOnlyCollection<Table> WrittenTables => _written.Values;
+
+    /// <summary>
+    /// Whether changes have arrived that are not in <see cref="Chunks"/> yet. A short piece with deltas can expand to
+    /// more than fits into memory, so the link frees memory, and then calls <see cref="AddAsync"/> without new changes.
+    /// </summary>
+    public bool HasPending => _pending.Count > 0;
 
     /// <summary>How many transactions have arrived.</summary>
     public int TransactionCount { get; private set; }
@@ -64,7 +72,9 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         var now = local.Now;
         var leasesToRenew = new HashSet<long>();
         using var rows = local.Store.Read();
-        foreach (var change in IncomingChanges.ParseList(changes))
+        IncomingChanges.ParseList(changes).ForEach(_pending.Enqueue);
+        var growth = 0L;
+        while (growth < MaxBytes && _pending.TryDequeue(out var change))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
@@ -75,7 +85,12 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             }
             else if (_tables.TryGetValue(change.Table, out var table))
             {
-                // Only the changes of followed tables get here. Check throws if one is invalid.
+                // Only the changes of followed tables get here.
+                var receivedLength = change.Record.Length;
+                change = deltas?.Expand(rows, change) ?? change;
+                growth += change.Record.Length - receivedLength;
+
+                // Check throws if a change is invalid, as is a delta that was not requested.
                 var record = IncomingChanges.Check(change, table, now, rows);
                 MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
 

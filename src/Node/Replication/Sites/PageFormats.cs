@@ -18,7 +18,9 @@ internal static class PageFormats
     /// </summary>
     public const byte Second = 2;
 
-    /// <summary>Adds expiries that refer to clients' leases. A site accepts it from state version 6 on.</summary>
+    /// <summary>
+    /// Adds expiries that refer to clients' leases, and deltas on request. A site accepts it from state version 6 on.
+    /// </summary>
     public const byte Third = 3;
 
     // State versions are numbers of entry formats. These two are 5 and 6.

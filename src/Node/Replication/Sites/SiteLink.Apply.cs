@@ -24,6 +24,7 @@ internal sealed partial class SiteLink
     /// <param name="page">The head, and the first changes.</param>
     /// <param name="body">Streams the remaining changes.</param>
     /// <param name="followed">The tables whose changes are applied. Those of other tables are skipped.</param>
+    /// <param name="deltas">Expands the page's deltas; null if it was requested with whole rows.</param>
     /// <param name="stop">Cancels the reads and writes.</param>
     /// <returns>How many transactions the page had.</returns>
     private async Task<int> ApplyPageAsync(
@@ -32,20 +33,21 @@ internal sealed partial class SiteLink
         SitePage page,
         PageBody body,
         List<LinkedTable> followed,
+        DeltaExpander? deltas,
         CancellationToken stop
     )
     {
         // The changes are buffered in chunks, each of which becomes one log entry. Every such entry also rewrites
         // the site's row, and requires it to be unchanged. So each call returns the row with its new revision.
         var head = page.Head;
-        var incoming = new IncomingPage(local, self, followed);
+        var incoming = new IncomingPage(local, self, followed, deltas);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await incoming.AddAsync(page.Changes, stop);
-        while (!body.IsAtEnd)
+        while (incoming.HasPending || !body.IsAtEnd)
         {
             // A page can be larger than memory, so write out what is buffered before reading more.
             site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.WrittenTables, stop);
-            await incoming.AddAsync(await body.ReadAsync(stop), stop);
+            await incoming.AddAsync(incoming.HasPending ? default : await body.ReadAsync(stop), stop);
         }
 
         // Copied lists the tables whose initial copy is complete. One that is not followed has just missed this page's

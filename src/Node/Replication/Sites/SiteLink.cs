@@ -46,6 +46,12 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private int _failuresInRow;
 
+    /// <summary>
+    /// The other site's id and the <c>Next</c> of the last page with deltas that was not applied. Up to there, the link
+    /// requests whole rows, which need no base.
+    /// </summary>
+    private (ulong Id, long Next) _failedDeltas;
+
     /// <summary>Whether a comparison of both sites' rows is running. It makes one step after each page.</summary>
     private bool IsComparing => _comparison is not null;
 
@@ -59,6 +65,10 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 await StepAsync(stop);
                 _failuresInRow = 0;
                 _timeoutsSinceSuccess = 0;
+            }
+            catch (MissingBaseException)
+            {
+                // That is no fault. The next step requests the page again, with whole rows.
             }
             catch (StorageException failed)
             {
@@ -93,7 +103,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var query = QueryOfNextPage();
         // A page can be larger than memory. So "page" gets the head and the first changes, and "body" streams the rest.
         using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
-        var page = await GetPageAsync(self, site, query, body, stop);
+        var deltas = AcceptsDeltas(self, site) ? new DeltaExpander() : null;
+        var page = await GetPageAsync(self, site, query, acceptsDeltas: deltas is not null, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
         // True means that the head has led to a write here, as after a restore or a rollback. The page was requested
@@ -123,7 +134,18 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 ? new SitePage(head with { Next = head.Revision + 1 }, default)
                 : page;
 #endif
-        var transactionCount = await ApplyPageAsync(self, site, page, body, followed, stop);
+        int transactionCount;
+        try
+        {
+            transactionCount = await ApplyPageAsync(self, site, page, body, followed, deltas, stop);
+        }
+        catch when (deltas is { HasSeenDelta: true })
+        {
+            // Whatever has failed, deltas must never be what stalls the link.
+            _failedDeltas = (site.Id, Math.Max(head.Next, _cursor.Next + 1));
+            throw;
+        }
+
         // A change of homes is adopted only once the link has passed it, so a new home has all writes of the old one.
         // Advertised.Revision is the other site's revision at which it last changed the table's definition.
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
@@ -159,6 +181,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             );
         }
     }
+
+    private bool AcceptsDeltas(OwnSite self, SiteRow site) =>
+        self.Format >= PageFormats.Third && (site.Id != _failedDeltas.Id || _cursor.Next >= _failedDeltas.Next);
 
     private string QueryOfNextPage()
     {

@@ -53,7 +53,7 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Records that are read but left out count too, so that the site gets its page in time.</summary>
     private bool IsLogPageFull =>
-        _changeCount >= MaxChanges || _changes.WrittenCount >= MaxBytes || _bytesRead >= MaxReadBytes;
+        _changeCount >= MaxChanges || ExpandedLength >= MaxBytes || _bytesRead >= MaxReadBytes;
 
     /// <summary>
     /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
@@ -104,6 +104,7 @@ internal sealed partial class SitePageBuilder
         while (resumeAt is { } from)
         {
             _changes.ResetWrittenCount();
+            _savedBytes = 0;
             using (_rows = store.Read())
             {
                 if (from.Position.Revision < _rows.OldestRevision)
@@ -132,7 +133,7 @@ internal sealed partial class SitePageBuilder
     private Progress? AddTransaction(IChangeIterator iterator, Progress progress)
     {
         var lengthBefore = _changes.WrittenCount;
-        while (_changes.WrittenCount < MaxChunkBytes)
+        while (ExpandedLength < MaxChunkBytes)
         {
             if (iterator.NextChange())
             {
@@ -208,7 +209,7 @@ internal sealed partial class SitePageBuilder
         _bytesRead += written.Value.Length;
         if (isRecord)
         {
-            AddRecord(table, written.Value, iterator.Revision);
+            AddRecord(table, written.Value, iterator);
         }
         else
         {
@@ -216,7 +217,7 @@ internal sealed partial class SitePageBuilder
         }
     }
 
-    private void AddRecord(Table table, ReadOnlyMemory<byte> stored, long revision)
+    private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
     {
         // Don't send a record back to the site from which it came. The sender is 0 if it came from none.
         var sender = SharedRecord.SenderOf(stored.Span);
@@ -228,8 +229,13 @@ internal sealed partial class SitePageBuilder
         // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
         // which is then taken from the row's lease. The site needs both.
         var record = SharedRecord.Read(stored);
+        var revision = iterator.Revision;
         var row = _rows.Get(table.Name, record.Key.Span, revision);
-        Add(SiteChangeKind.Row, table, WithExpiryFromLease(record.WithValue(row?.Value), row, revision));
+        // The site usually has the previous record: it has either received it over this link, or sent it.
+        var mayBeDelta =
+            SendsDeltas && record.Versions.Merged is { IsBranched: true } && stored.Length >= RecordDelta.MinBaseLength;
+        var previous = mayBeDelta ? iterator.ReadBefore() : null;
+        Add(SiteChangeKind.Row, table, WithExpiryFromLease(record.WithValue(row?.Value), row, revision), previous);
         if (AcceptsLostVersionUpdates)
         {
             // Agreed lists the versions that were dropped because a concurrent, later one has the same value, which is

@@ -18,7 +18,7 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed partial class SitePageBuilder
 {
     /// <summary>The usual length of a page's changes.</summary>
-    private const int MaxBytes = 1 << 20;
+    public const int MaxBytes = 1 << 20;
 
     /// <summary>A page ends after scanning this many rows or revisions, even if none of them is for the site.</summary>
     private const int MaxScanned = 20_000;
@@ -38,6 +38,9 @@ internal sealed partial class SitePageBuilder
     private IRowReader _rows;
     private long _bytesRead;
     private int _changeCount;
+
+    /// <summary>How much shorter the buffered changes are because some of them are deltas.</summary>
+    private long _savedBytes;
 
     /// <param name="rows">A read view.</param>
     /// <param name="definitions">Finds tables.</param>
@@ -73,6 +76,15 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>The oldest of <see cref="PageFormats"/> that can hold the page's changes.</summary>
     public byte RequiredFormat { get; private set; } = PageFormats.First;
+
+    /// <summary>Whether a page of the log may have a <see cref="RecordDelta"/> in place of a record.</summary>
+    public bool SendsDeltas { get; init; }
+
+    /// <summary>
+    /// The length of the buffered changes once the site has expanded the deltas. The limits of a page apply to this,
+    /// because it decides the work and the memory at both sites.
+    /// </summary>
+    private long ExpandedLength => _changes.WrittenCount + _savedBytes;
 
     /// <summary>A clock's time in microseconds since 1970.</summary>
     public static long Now(TimeProvider clock) => UnixTime.ToMicroseconds(clock.GetUtcNow());
@@ -155,7 +167,11 @@ internal sealed partial class SitePageBuilder
     private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
 
     /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
-    private void Add(SiteChangeKind kind, Table table, SharedRecord record)
+    /// <param name="kind">The kind of the change.</param>
+    /// <param name="table">The row's table.</param>
+    /// <param name="record">The record.</param>
+    /// <param name="previous">The row's previous record, if a delta against it may be sent instead.</param>
+    private void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
     {
         // A record without versions has nothing to send.
         if (record.Versions.Newest is null)
@@ -167,7 +183,14 @@ internal sealed partial class SitePageBuilder
         // Agreed lists the concurrent versions that a merge here dropped because they had the same value. That is local
         // bookkeeping, and a receiver rejects a record that has it.
         record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
-        new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
+        var change = new SiteChange(kind, table.Name, record.ToArray());
+        if (previous is not null && RecordDelta.Encode(change.Record, previous.Value) is { } delta)
+        {
+            _savedBytes += change.Record.Length - delta.Length;
+            change = new SiteChange(SiteChangeKind.Delta, table.Name, delta);
+        }
+
+        change.WriteTo(_changes);
         _changeCount++;
     }
 

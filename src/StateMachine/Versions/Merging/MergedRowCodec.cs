@@ -118,6 +118,26 @@ internal static class MergedRowCodec
         return MergedRow.Of(seen, ReadStamp(ref reader), branches, ReadColumns(ref reader));
     }
 
+    /// <summary>Finds the stamp and the bytes of each branch of a row, without decoding its sets and maps.</summary>
+    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
+    public static List<(Stamp Stamp, ReadOnlyMemory<byte> Bytes)> SliceBranches(ReadOnlyMemory<byte> row)
+    {
+        var reader = new SpanReader(row.Span, "merged row");
+        var branches = new List<(Stamp, ReadOnlyMemory<byte>)>();
+        _ = ReadVersionVector(ref reader);
+        for (var left = reader.U16("branch count"); left > 0; left--)
+        {
+            var start = reader.Offset;
+            var stamp = ReadStamp(ref reader);
+            _ = ReadHead(ref reader);
+            _ = ReadVersionVector(ref reader);
+            SkipColumns(ref reader);
+            branches.Add((stamp, row[start..reader.Offset]));
+        }
+
+        return branches;
+    }
+
     /// <summary>Reads a version vector.</summary>
     public static VersionVector ReadVersionVector(ref SpanReader reader)
     {
@@ -159,13 +179,7 @@ internal static class MergedRowCodec
     private static ImmutableSortedDictionary<string, MergedColumn> ReadColumns(ref SpanReader reader)
     {
         var columns = MergedRow.None.Columns.ToBuilder();
-        uint count = reader.U16("column count");
-        if (count == ushort.MaxValue)
-        {
-            count = reader.U32("column count");
-        }
-
-        for (var left = count; left > 0; left--)
+        for (var left = ReadColumnCount(ref reader); left > 0; left--)
         {
             var name = Encoding.UTF8.GetString(reader.Key("column name"));
             columns[name] = ReadColumn(ref reader);
@@ -173,6 +187,27 @@ internal static class MergedRowCodec
 
         return columns.ToImmutable();
     }
+
+    private static void SkipColumns(ref SpanReader reader)
+    {
+        for (var left = ReadColumnCount(ref reader); left > 0; left--)
+        {
+            _ = reader.Key("column name");
+            var ahead = reader;
+            if (ahead.U8("column kind") is SetKind or MapKind)
+            {
+                reader = ahead;
+                ItemList.Skip(ref reader);
+            }
+            else
+            {
+                _ = ReadColumn(ref reader);
+            }
+        }
+    }
+
+    private static uint ReadColumnCount(ref SpanReader reader) =>
+        reader.U16("column count") is var count and < ushort.MaxValue ? count : reader.U32("column count");
 
     private static void Write(ByteWriter writer, in Stamp stamp)
     {

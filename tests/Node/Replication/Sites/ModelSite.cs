@@ -30,7 +30,7 @@ internal sealed class ModelSite : IDisposable
     private long _dropped;
 
     /// <summary>With <c>hasRealId</c>, its id has the hash of its name. Otherwise ids sort like the numbers.</summary>
-    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third, bool hasRealId = false)
+    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third, bool hasRealId = false, string? columns = null)
     {
         var upperHalf = hasRealId ? SiteNames.HashOf($"s{number}") : (ulong)number + 1;
         (Number, Id, _clock) = (number, (upperHalf << 32) | 1, clock);
@@ -44,7 +44,8 @@ internal sealed class ModelSite : IDisposable
         }
 
         var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
-        var table = $$"""{"key":"given","sites":["s0","s1","s2"],"conflicts":"{{rule}}","sharing":{{sharing}}}""";
+        var rules = $"\"conflicts\":\"{rule}\"" + (columns is null ? "" : $",\"columns\":{columns}");
+        var table = $$"""{"key":"given","sites":["s0","s1","s2"],{{rules}},"sharing":{{sharing}}}""";
         Do(new Operation.Put(SystemTables.Tables, Bytes(Shared), Bytes(table), "application/json", default));
         Save();
     }
@@ -54,6 +55,15 @@ internal sealed class ModelSite : IDisposable
     public ulong Id { get; private set; }
 
     public long Revision => _store.Applied.Revision;
+
+    /// <summary>Whether its links request deltas.</summary>
+    public bool AcceptsDeltas { get; init; }
+
+    /// <summary>The length of each delta that it has expanded.</summary>
+    public List<int> DeltaLengths { get; } = [];
+
+    /// <summary>How many pages it has needed with whole rows, because it lacked the base of a delta.</summary>
+    public int MissedBases { get; private set; }
 
     private OwnSite Own => new($"s{Number}", Id, Format: _format) { Rules = _format };
 
@@ -94,7 +104,7 @@ internal sealed class ModelSite : IDisposable
     }
 
     /// <summary>Its changes from a revision on; without one, a copy of the table.</summary>
-    public SitePage Answer(ModelSite asker, byte format, long? from)
+    public SitePage Answer(ModelSite asker, byte format, long? from, bool sendsDeltas = false)
     {
         using var rows = _store.Read();
         var link = _links[asker.Number];
@@ -102,6 +112,7 @@ internal sealed class ModelSite : IDisposable
         var changes = new SitePageBuilder(rows, _definitions, Own, site, asker.Id, TimeProvider.System)
         {
             Format = format,
+            SendsDeltas = sendsDeltas,
         };
         return from is { } first ? changes.ReadLog(first) : changes.Copy(Shared, Revision, [])!;
     }
@@ -115,7 +126,8 @@ internal sealed class ModelSite : IDisposable
         {
             var copies = link.Id != other.Id || link.Position < other._dropped;
             var page = other.Answer(this, _format, copies ? null : link.Position + 1);
-            _links[other.Number] = link = link with { Page = page, Copies = copies };
+            var withDeltas = AcceptsDeltas && !copies ? other.Answer(this, _format, link.Position + 1, true) : null;
+            _links[other.Number] = link = link with { Page = page, Copies = copies, WithDeltas = withDeltas };
         }
 
         return link.Copies;
@@ -129,7 +141,7 @@ internal sealed class ModelSite : IDisposable
         using (var rows = _store.Read())
         {
             var table = _definitions.Find(rows, Shared, Revision)!;
-            foreach (var change in SiteChange.ReadAll(page.Changes))
+            foreach (var change in Expand(rows, _links[other.Number].WithDeltas) ?? SiteChange.ReadAll(page.Changes))
             {
                 if (
                     change.Kind == SiteChangeKind.Commit
@@ -149,6 +161,13 @@ internal sealed class ModelSite : IDisposable
 
         Do(new Operation.MergeChanges(page.Head.Site.Id, parts.Rest));
         _links[other.Number] = new Link(page.Head.Site.Id, page.Head.Next - 1, Settled: copies ? null : page.Head);
+    }
+
+    /// <summary>Sets a link back, so that it receives some changes a second time.</summary>
+    public void RepeatFrom(ModelSite other, int revisions)
+    {
+        var link = _links[other.Number];
+        _links[other.Number] = new Link(link.Id, Math.Max(0, link.Position - revisions));
     }
 
     /// <summary>Forgets the tombstones that all sites have confirmed, as <see cref="SharedTombstones"/> does.</summary>
@@ -252,11 +271,37 @@ internal sealed class ModelSite : IDisposable
         _folder.Dispose();
     }
 
+    // The changes of a page with deltas; null if the page with whole rows is needed.
+    private List<SiteChange>? Expand(IRowReader rows, SitePage? page)
+    {
+        if (page is null)
+        {
+            return null;
+        }
+
+        var expander = new DeltaExpander();
+        var received = SiteChange.ReadAll(page.Changes).ToList();
+        try
+        {
+            var expanded = received.ConvertAll(change => expander.Expand(rows, change));
+            DeltaLengths.AddRange(
+                received.Where(static one => one.Kind == SiteChangeKind.Delta).Select(static one => one.Record.Length)
+            );
+            return expanded;
+        }
+        catch (MissingBaseException)
+        {
+            MissedBases++;
+            return null;
+        }
+    }
+
     private sealed record Link(
         ulong Id = 0,
         long Position = 0,
         PageHead? Settled = null,
         SitePage? Page = null,
-        bool Copies = false
+        bool Copies = false,
+        SitePage? WithDeltas = null
     );
 }
