@@ -41,7 +41,11 @@ internal static partial class BenchCommand
                     Directory.CreateDirectory(data);
                     try
                     {
-                        await using var run = new MergedRowsRun(parsed.GetValue(program) ?? Repository.Node(), data, stop);
+                        await using var run = new MergedRowsRun(
+                            parsed.GetValue(program) ?? Repository.Node(),
+                            data,
+                            stop
+                        );
                         await run.StartAsync();
                         Console.WriteLine(MergedRowsRun.Head);
                         foreach (var edit in parsed.GetRequiredValue(edits))

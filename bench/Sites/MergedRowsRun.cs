@@ -17,6 +17,7 @@ internal sealed class MergedRowsRun(string program, string folder, CancellationT
         + "|---|--:|---|--:|--:|--:|";
 
     private const string Table = "/v1/tables/bench";
+    private const string FreeTable = "/v1/tables/free";
     private const int WarmUpWrites = 4;
 
     private readonly Site _eu = new("eu", program, folder);
@@ -31,6 +32,7 @@ internal sealed class MergedRowsRun(string program, string folder, CancellationT
         _ = await _eu.Api.SendAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{_us.Url}}"]}""", stop);
         _ = await _us.Api.SendAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{_eu.Url}}"]}""", stop);
         var definition = $$"""{"sites":["eu","us"],"conflicts":"merge","columns":{{RowEdit.Columns}}}""";
+        _ = await _eu.Api.SendAsync("PUT", FreeTable, """{"sites":["eu","us"],"conflicts":"merge"}""", stop);
         _ = await _eu.Api.SendAsync("PUT", Table, definition, stop);
         await MeetAsync();
     }
@@ -38,7 +40,7 @@ internal sealed class MergedRowsRun(string program, string folder, CancellationT
     /// <summary>Prints two lines of the table.</summary>
     public async Task MeasureAsync(RowEdit edit, int size, int writes)
     {
-        var row = $"{Table}/rows/{edit.Name}-{size}?wait=60s";
+        var row = $"{(edit.HasSchema ? Table : FreeTable)}/rows/{edit.Name}-{size}?wait=60s";
         var written = 0;
         _ = await _eu.Api.SendAsync("PUT", row, edit.Row(size), stop);
         await MeetAsync();

@@ -15,20 +15,23 @@ internal sealed record RowEdit(string Name, Func<int, string> Row, Func<int, int
         {"name":"text","type":"string","default":""}]
         """;
 
+    /// <summary>Whether its table has those columns. Otherwise the row may have any.</summary>
+    public bool HasSchema { get; private init; } = true;
+
     public static IReadOnlyList<RowEdit> All { get; } =
     [
         new("add", size => Set(size, Text), (size, write) => Set(size + write, Text)),
         new("remove", size => Set(size, Text), (size, write) => Set(size - write, Text)),
         new("add-number", size => Set(size, Number), (size, write) => Set(size + write, Number)),
         new("add-object", size => Set(size, Point), (size, write) => Set(size + write, Point)),
-        new(
-            "map",
-            size => Map(Join(size, at => $"{Text(at)}:0")),
-            (_, write) => Map($"{Text(write)}:1")
-        ),
+        new("map", size => Map(Join(size, at => $"{Text(at)}:0")), (_, write) => Map($"{Text(write)}:1")),
         new("sum", size => Set(size, Text), (_, write) => $$"""{"sum":{{write}}}"""),
         new("list", List, (size, write) => List(size + write)),
         new("text", Prose, (size, write) => Prose(size + write)),
+        new("columns", size => "{" + Join(size, at => $"{Text(at)}:0") + "}", (_, write) => "{" + Text(write) + ":1}")
+        {
+            HasSchema = false,
+        },
     ];
 
     private static string Text(int at) => $"\"element-{at:d6}\"";

@@ -42,7 +42,10 @@ public sealed class ItemListTests
 
         var row = Read(Encode(Put(MergedRow.None, $"[{string.Join(',', texts)}]", time: 2)));
 
-        Assert.Equal($$"""{"s":[{{string.Join(',', texts.Order(StringComparer.Ordinal))}}]}""", Text(row.Json()));
+        Assert.Equal(
+            $$"""{"s":[{{string.Join(',', texts.Order(StringComparer.Ordinal))}}]}""",
+            Encoding.UTF8.GetString(row.Json())
+        );
     }
 
     [Fact]

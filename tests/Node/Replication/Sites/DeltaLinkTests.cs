@@ -1,4 +1,8 @@
 using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Node.Http;
@@ -17,13 +21,10 @@ public sealed class DeltaLinkTests
     [InlineData(5, false)]
     public async Task Only_a_site_with_state_version_6_receives_deltas(int stateVersion, bool hasDeltas)
     {
-        using var received = new ReceivedChanges();
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync(
-            "us",
-            options => options with { StateVersion = stateVersion, Network = received }
-        );
-        await ShareLargeRowAsync(eu, us);
+        await using var us = await StartAsync("us", options => options with { StateVersion = stateVersion });
+        await using var received = await ReceivedChanges.StartAsync(eu);
+        await ShareLargeRowAsync(eu, us, received);
 
         for (var number = 1; number <= 8; number++)
         {
@@ -38,10 +39,10 @@ public sealed class DeltaLinkTests
     [Fact]
     public async Task Link_without_the_base_requests_the_whole_row_and_then_deltas_again()
     {
-        using var received = new ReceivedChanges();
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { Network = received });
-        await ShareLargeRowAsync(eu, us);
+        await using var us = await StartAsync("us");
+        await using var received = await ReceivedChanges.StartAsync(eu);
+        await ShareLargeRowAsync(eu, us, received);
         await PartAsync(eu, us);
         await eu.WriteAsync("PATCH", LargeRow, """{"eu":1}""");
         for (var number = 1; number <= 20; number++)
@@ -51,7 +52,8 @@ public sealed class DeltaLinkTests
 
         var wholeBefore = received.LargeRows;
 
-        await LinkAsync(eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/eu", received.Urls);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
 
         await us.SeesAsync("k", Row(20).Insert(1, "\"eu\":1,"));
         Assert.True(received.LargeRows > wholeBefore);
@@ -66,10 +68,10 @@ public sealed class DeltaLinkTests
     public async Task Transaction_whose_deltas_expand_beyond_a_chunk_arrives_whole()
     {
         const int Rows = 40;
-        using var received = new ReceivedChanges();
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { Network = received });
-        await ShareLargeRowAsync(eu, us);
+        await using var us = await StartAsync("us");
+        await using var received = await ReceivedChanges.StartAsync(eu);
+        await ShareLargeRowAsync(eu, us, received);
         for (var at = 0; at < Rows; at++)
         {
             await eu.SetAsync($"r{at}", Row(0, length: 500_000));
@@ -92,38 +94,60 @@ public sealed class DeltaLinkTests
     private static string Row(int number, int length = 20_000) =>
         $$"""{"n":{{number}},"text":"{{new string('x', length)}}"}""";
 
-    private static async Task ShareLargeRowAsync(TestNode eu, TestNode us)
+    private static async Task ShareLargeRowAsync(TestNode eu, TestNode us, ReceivedChanges received)
     {
         await ShareAsync(Definition, eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/eu", received.Urls);
         await MeetAsync(eu, us);
         await eu.SetAsync("k", Row(0));
         await MeetAsync(eu, us);
     }
 
-    /// <summary>Counts the changes in the pages of the log that a site receives.</summary>
-    private sealed class ReceivedChanges() : DelegatingHandler(new SocketsHttpHandler { UseProxy = false })
+    /// <summary>A proxy in front of a site, which counts the changes in the pages of its log.</summary>
+    private sealed class ReceivedChanges(WebApplication proxy, Uri site) : IAsyncDisposable
     {
+        private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
         private readonly ConcurrentQueue<SiteChange> _changes = new();
+
+        public string Urls => $$"""{"urls":["{{proxy.Urls.Single()}}"]}""";
 
         public int Deltas => _changes.Count(static change => change.Kind == SiteChangeKind.Delta);
 
         public int LargeRows =>
             _changes.Count(static change => change is { Kind: SiteChangeKind.Row, Record.Length: > 10_000 });
 
-        protected override async Task<HttpResponseMessage> SendAsync(
-            HttpRequestMessage request,
-            CancellationToken cancellationToken
-        )
+        public static async Task<ReceivedChanges> StartAsync(TestNode site)
         {
-            var response = await base.SendAsync(request, cancellationToken);
-            var isOfLog = request.RequestUri!.OriginalString.Contains("&from=", StringComparison.Ordinal);
-            if (isOfLog && response.Content.Headers.ContentType?.MediaType == SitePage.ContentType)
+            var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+            builder.WebHost.UseKestrelCore().ConfigureKestrel(static server => server.Listen(IPAddress.Loopback, 0));
+            var proxy = builder.Build();
+            var received = new ReceivedChanges(proxy, site.Self.Url);
+            proxy.Run(received.ForwardAsync);
+            await proxy.StartAsync(TestContext.Current.CancellationToken);
+            return received;
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            _http.Dispose();
+            await proxy.DisposeAsync();
+        }
+
+        private async Task ForwardAsync(HttpContext http)
+        {
+            var url = new Uri(site, $"{http.Request.Path}{http.Request.QueryString}");
+            using var request = new HttpRequestMessage(HttpMethod.Get, url);
+            request.Headers.TryAddWithoutValidation("Accept", http.Request.Headers.Accept.ToString());
+            using var response = await _http.SendAsync(request, http.RequestAborted);
+            var body = await response.Content.ReadAsByteArrayAsync(http.RequestAborted);
+            if (response.IsSuccessStatusCode && http.Request.Query.ContainsKey("from"))
             {
-                var page = SitePage.Read(await response.Content.ReadAsByteArrayAsync(cancellationToken));
-                SiteChange.ReadAll(page.Changes).ToList().ForEach(_changes.Enqueue);
+                SiteChange.ReadAll(SitePage.Read(body).Changes).ToList().ForEach(_changes.Enqueue);
             }
 
-            return response;
+            http.Response.StatusCode = (int)response.StatusCode;
+            http.Response.ContentType = response.Content.Headers.ContentType?.MediaType;
+            await http.Response.Body.WriteAsync(body, http.RequestAborted);
         }
     }
 }

@@ -110,8 +110,7 @@ public sealed class DeltaModelTests
         private long _time = 1_000_000;
 
         public Story(bool sendsDeltas) =>
-            Sites =
-            [
+            Sites = [
                 .. Enumerable
                     .Range(0, 3)
                     .Select(at => new ModelSite(at, "merge", () => _time += 10, columns: Columns)

@@ -30,7 +30,14 @@ internal sealed class ModelSite : IDisposable
     private long _dropped;
 
     /// <summary>With <c>hasRealId</c>, its id has the hash of its name. Otherwise ids sort like the numbers.</summary>
-    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third, bool hasRealId = false, string? columns = null)
+    public ModelSite(
+        int number,
+        string rule,
+        Func<long> clock,
+        byte format = PageFormats.Third,
+        bool hasRealId = false,
+        string? columns = null
+    )
     {
         var upperHalf = hasRealId ? SiteNames.HashOf($"s{number}") : (ulong)number + 1;
         (Number, Id, _clock) = (number, (upperHalf << 32) | 1, clock);
