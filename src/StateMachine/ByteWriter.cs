@@ -21,6 +21,9 @@ internal sealed class ByteWriter
 
     private ArrayBufferWriter<byte> _buffer = RentBuffer();
 
+    /// <summary>Makes space for so many further bytes at once, so that long output is not copied as it grows.</summary>
+    public void Reserve(int length) => _buffer.GetSpan(length);
+
     public void U8(byte value) => Next(1).U8(value);
 
     public void U16(int value, string limitMessage)

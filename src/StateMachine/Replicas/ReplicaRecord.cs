@@ -79,12 +79,19 @@ public static class ReplicaRecord
     public static byte[] Encode(RowVersions row)
     {
         var writer = new ByteWriter();
+        Write(writer, row);
+        return writer.End();
+    }
+
+    /// <summary>Appends the bytes of <see cref="Encode(RowVersions)"/> to a writer.</summary>
+    internal static void Write(ByteWriter writer, RowVersions row)
+    {
         writer.U8(Format);
         if (row.Merged is { } merged)
         {
             writer.U8(merged.IsBranched ? Branched : Merged);
             MergedRowCodec.Write(writer, merged);
-            return writer.End();
+            return;
         }
 
         writer.U8(Several);
@@ -103,8 +110,6 @@ public static class ReplicaRecord
             Write(ref inner, version);
             writer.LongBytes(bytes);
         }
-
-        return writer.End();
     }
 
     /// <summary>Writes a row that a write has changed.</summary>

@@ -87,7 +87,9 @@ internal static class ColumnConflicts
             column switch
             {
                 MergedColumn.Latest latest => latest.Stamp == write,
-                MergedColumn.Collection { IsMap: true } map => map.Items.SelectMany(static item => item.Writes).Any(one => one.Key == write),
+                MergedColumn.Collection { IsMap: true } map => map
+                    .Items.SelectMany(static item => item.Writes)
+                    .Any(one => one.Key == write),
                 _ => false,
             }
         );

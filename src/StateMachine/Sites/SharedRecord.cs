@@ -108,7 +108,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
 
         writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
-        writer.Bytes(ReplicaRecord.Encode(Versions));
+        ReplicaRecord.Write(writer, Versions);
         return writer.End();
     }
 

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Versions.Merging;
+
 namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>One version of a row.</summary>
@@ -6,6 +8,25 @@ namespace RaftCluster.StateMachine.Versions;
 /// <param name="Content">Its content, whose format only the row's store knows.</param>
 public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte> Content) : IComparable<RowVersion>
 {
+    private readonly ReadOnlyMemory<byte> _content = Content;
+
+    /// <summary>Its content, whose format only the row's store knows.</summary>
+    public ReadOnlyMemory<byte> Content
+    {
+        get => Source is null ? _content : Source.Content;
+        init
+        {
+            _content = value;
+            Source = null;
+        }
+    }
+
+    // The merged row that builds the content when it is first read; null for any other version.
+    private MergedRow? Source { get; init; }
+
+    /// <summary>The version of a merged row that exists.</summary>
+    internal static RowVersion Of(MergedRow row) => new(row.Last, IsDelete: false, Content: default) { Source = row };
+
     /// <summary>
     /// Orders by stamp. No stamp should be used twice. If one is, all replicas still choose the same: the delete, then
     /// the greater bytes.

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
 /// Limits the size of a merged row of a shared table before a write enters the log. Every node of every site allocates
-/// several objects for each element while it merges, and can no longer reject the write then.
+/// several objects for each changed element while it merges, and can no longer reject the write then.
 /// </summary>
 internal static class SharedLimits
 {

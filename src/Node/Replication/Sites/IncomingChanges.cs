@@ -38,7 +38,7 @@ internal static class IncomingChanges
     /// <exception cref="JsonException">Its value is no JSON.</exception>
     public static SharedRecord Check(in SiteChange change, Table table, long now, IRowReader rows)
     {
-        var record = Parse(change.Record, SharedRecord.Read);
+        var record = Parse(change.Record, ReadWithContent);
         if (!IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
         {
             throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
@@ -120,6 +120,14 @@ internal static class IncomingChanges
         );
         // Lacks tells whether merging the incoming record would add anything to the stored one.
         return stored.Expiries.IsEmpty && !stored.Lacks(incoming with { Expiries = Expiries.None });
+    }
+
+    // A merged row builds its content when that is first read, and that too may find it malformed.
+    private static SharedRecord ReadWithContent(ReadOnlyMemory<byte> bytes)
+    {
+        var record = SharedRecord.Read(bytes);
+        _ = record.Versions.Newest?.Content;
+        return record;
     }
 
     private static bool IsNewRow(IRowReader rows, Table table, SharedRecord incoming)

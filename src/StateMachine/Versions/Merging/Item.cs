@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
-using System.Text.Unicode;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
@@ -12,38 +11,40 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// item = length:u32, text, count:u16, (time:i64, origin:u64, length:u32, JSON) × count
 /// </code>
 /// </summary>
-internal readonly struct Item
+/// <param name="source">An array that has the item, which must be valid.</param>
+/// <param name="start">The item's offset in it.</param>
+/// <param name="length">The item's length.</param>
+internal readonly struct Item(byte[] source, int start, int length)
 {
+    /// <summary>No stored item is shorter, because each has a write.</summary>
+    public const int MinLength = LengthBytes + CountBytes + StampBytes + LengthBytes;
+
     private const int LengthBytes = sizeof(uint);
     private const int CountBytes = sizeof(ushort);
     private const int StampBytes = 2 * sizeof(long);
-
-    private readonly ReadOnlyMemory<byte> _bytes;
-
-    private Item(ReadOnlyMemory<byte> bytes) => _bytes = bytes;
 
     /// <summary>The writes of an item that has none.</summary>
     public static ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> NoWrites =>
         ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
 
     /// <summary>The stored form.</summary>
-    public ReadOnlySpan<byte> Bytes => _bytes.Span;
+    public ReadOnlySpan<byte> Bytes => new(source, start, length);
 
     /// <summary>The element, or the member's name, as JSON in UTF-8.</summary>
-    public ReadOnlySpan<byte> Utf8Text => Bytes.Slice(LengthBytes, LengthAt(0));
+    public ReadOnlySpan<byte> Utf8Text => new(source, start + LengthBytes, LengthAt(0));
 
     /// <summary>The same as a string.</summary>
     public string Text => Encoding.UTF8.GetString(Utf8Text);
 
     /// <summary>Whether it has writes. An item without any stands for its removal, and is never stored.</summary>
-    public bool HasWrites => StartOfWrites < _bytes.Length;
+    public bool HasWrites => StartOfWrites < length;
 
     /// <summary>Its writes, the latest last, each with the member's value, which is empty for an element.</summary>
     public IEnumerable<KeyValuePair<Stamp, ReadOnlyMemory<byte>>> Writes
     {
         get
         {
-            for (var at = StartOfWrites; at < _bytes.Length; at = EndOfWrite(at))
+            for (var at = StartOfWrites; at < length; at = EndOfWrite(at))
             {
                 yield return WriteAt(at);
             }
@@ -56,7 +57,7 @@ internal readonly struct Item
         get
         {
             var at = StartOfWrites;
-            while (EndOfWrite(at) is var next && next < _bytes.Length)
+            while (EndOfWrite(at) is var next && next < length)
             {
                 at = next;
             }
@@ -80,16 +81,15 @@ internal readonly struct Item
             writer.LongBytes(value.Span);
         }
 
-        return new Item(writer.End());
+        var bytes = writer.End();
+        return new Item(bytes, start: 0, bytes.Length);
     }
 
-    /// <summary>Reads and validates an item, which is a slice of the source.</summary>
-    /// <param name="reader">A reader of <paramref name="source"/>.</param>
-    /// <param name="source">The bytes.</param>
-    public static Item Read(ref SpanReader reader, ReadOnlyMemory<byte> source)
+    /// <summary>Advances the reader past an item, and returns its text.</summary>
+    /// <exception cref="InvariantException">The item is damaged.</exception>
+    public static ReadOnlySpan<byte> Validate(scoped ref SpanReader reader)
     {
-        var start = reader.Offset;
-        reader.Require(Utf8.IsValid(reader.Slice(reader.U32("item"), "item")), "an item is no UTF-8");
+        var text = reader.Utf8Slice(reader.U32("item"), "item");
         var count = reader.U16("write count");
         reader.Require(count > 0, "an item has no write");
         Stamp previous = default;
@@ -101,7 +101,7 @@ internal readonly struct Item
             previous = stamp;
         }
 
-        return new Item(source[start..reader.Offset]);
+        return text;
     }
 
     /// <summary>Advances the reader past an item.</summary>
@@ -115,11 +115,9 @@ internal readonly struct Item
         }
     }
 
-    /// <summary>Orders two items by their texts, as an ordinal comparison of strings does.</summary>
-    public static int Compare(Item one, Item other)
+    /// <summary>Orders the texts of two items, as an ordinal comparison of strings does.</summary>
+    public static int Compare(ReadOnlySpan<byte> text, ReadOnlySpan<byte> otherText)
     {
-        var text = one.Utf8Text;
-        var otherText = other.Utf8Text;
         var at = text.CommonPrefixLength(otherText);
         if (at == text.Length || at == otherText.Length)
         {
@@ -128,18 +126,19 @@ internal readonly struct Item
 
         // UTF-16 and UTF-8 have the same order, except among the characters from U+E000 on, which start with 0xEE.
         return text[at] >= 0xEE && otherText[at] >= 0xEE
-            ? string.CompareOrdinal(one.Text, other.Text)
+            ? string.CompareOrdinal(Encoding.UTF8.GetString(text), Encoding.UTF8.GetString(otherText))
             : text[at].CompareTo(otherText[at]);
     }
 
     private int LengthAt(int offset) => BinaryPrimitives.ReadInt32LittleEndian(Bytes[offset..]);
 
-    private int EndOfWrite(int start) => start + StampBytes + LengthBytes + LengthAt(start + StampBytes);
+    private int EndOfWrite(int offset) => offset + StampBytes + LengthBytes + LengthAt(offset + StampBytes);
 
-    private KeyValuePair<Stamp, ReadOnlyMemory<byte>> WriteAt(int start)
+    private KeyValuePair<Stamp, ReadOnlyMemory<byte>> WriteAt(int offset)
     {
-        var time = BinaryPrimitives.ReadInt64LittleEndian(Bytes[start..]);
-        var origin = BinaryPrimitives.ReadUInt64LittleEndian(Bytes[(start + sizeof(long))..]);
-        return new(Stamp.At(time, origin), _bytes[(start + StampBytes + LengthBytes)..EndOfWrite(start)]);
+        var time = BinaryPrimitives.ReadInt64LittleEndian(Bytes[offset..]);
+        var origin = BinaryPrimitives.ReadUInt64LittleEndian(Bytes[(offset + sizeof(long))..]);
+        var value = source.AsMemory(start + offset + StampBytes + LengthBytes, LengthAt(offset + StampBytes));
+        return new(Stamp.At(time, origin), value);
     }
 }

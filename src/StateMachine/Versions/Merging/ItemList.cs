@@ -3,40 +3,51 @@ using System.Collections;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The immutable items of a set or a map, sorted by their texts. Reading, comparing or changing a list takes one pass
-/// over it, and allocates nothing for an item that stays as it is.
+/// The immutable items of a set or a map, sorted by their texts. They lie in one array as they are stored, so a run of
+/// unchanged items is compared or copied at once, and needs no object for each item.
 /// </summary>
 internal sealed class ItemList : IReadOnlyList<Item>
 {
-    private readonly List<Item> _items;
+    private readonly byte[] _bytes;
 
-    private ItemList(List<Item> items) => _items = items;
+    // The offset of each item in the bytes, and then their end.
+    private readonly int[] _starts;
 
-    public static ItemList Empty { get; } = new([]);
+    private ItemList(byte[] bytes, int[] starts)
+    {
+        _bytes = bytes;
+        _starts = starts;
+    }
 
-    public int Count => _items.Count;
+    public static ItemList Empty { get; } = new([], [0]);
 
-    public Item this[int index] => _items[index];
+    public int Count => _starts.Length - 1;
+
+    /// <summary>The length of the stored items.</summary>
+    public int Length => _bytes.Length;
+
+    public Item this[int index] => new(_bytes, _starts[index], _starts[index + 1] - _starts[index]);
 
     /// <summary>Reads a count and so many items, which are copied.</summary>
     /// <exception cref="InvariantException">The bytes are damaged.</exception>
     public static ItemList Read(ref SpanReader reader)
     {
-        // The first pass finds the end, and so proves the count before anything is allocated for it.
+        var count = reader.U32("item count");
         var ahead = reader;
-        Skip(ref ahead);
-        var bytes = reader.Slice((uint)(ahead.Offset - reader.Offset), "items").ToArray();
-        var copy = new SpanReader(bytes, "items of a merged row");
-        var count = (int)copy.U32("item count");
-        var items = new List<Item>(count);
-        while (items.Count < count)
+        var rest = ahead.Rest();
+        reader.Require(count <= rest.Length / Item.MinLength, "items are cut short");
+        var starts = new int[count + 1];
+        var first = reader.Offset;
+        ReadOnlySpan<byte> previous = default;
+        for (var at = 0; at < count; at++)
         {
-            var item = Item.Read(ref copy, bytes);
-            copy.Require(items.Count == 0 || Item.Compare(items[^1], item) < 0, "items are out of order");
-            items.Add(item);
+            var text = Item.Validate(ref reader);
+            reader.Require(at == 0 || Item.Compare(previous, text) < 0, "items are out of order");
+            starts[at + 1] = reader.Offset - first;
+            previous = text;
         }
 
-        return new ItemList(items);
+        return new ItemList(rest[..starts[^1]].ToArray(), starts);
     }
 
     /// <summary>Advances the reader past a list.</summary>
@@ -51,10 +62,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
     public void Write(ByteWriter writer)
     {
         writer.U32((uint)Count);
-        foreach (var item in _items)
-        {
-            writer.Bytes(item.Bytes);
-        }
+        writer.Bytes(_bytes);
     }
 
     /// <summary>
@@ -65,26 +73,23 @@ internal sealed class ItemList : IReadOnlyList<Item>
     {
         var at = 0;
         var otherAt = 0;
-        while (at < Count || otherAt < other.Count)
+        while (true)
         {
-            if (at == Count)
+            var equal = CountEqual(at, other, otherAt);
+            at += equal;
+            otherAt += equal;
+            if (at == Count && otherAt == other.Count)
             {
-                yield return (null, other[otherAt++]);
+                yield break;
             }
-            else if (otherAt == other.Count)
+
+            var order = (at == Count, otherAt == other.Count) switch
             {
-                yield return (this[at++], null);
-            }
-            else if (this[at].Bytes.SequenceEqual(other[otherAt].Bytes))
-            {
-                at++;
-                otherAt++;
-            }
-            else
-            {
-                var order = Item.Compare(this[at], other[otherAt]);
-                yield return (order <= 0 ? this[at++] : null, order >= 0 ? other[otherAt++] : null);
-            }
+                (true, _) => 1,
+                (_, true) => -1,
+                _ => Item.Compare(this[at].Utf8Text, other[otherAt].Utf8Text),
+            };
+            yield return (order <= 0 ? this[at++] : null, order >= 0 ? other[otherAt++] : null);
         }
     }
 
@@ -108,30 +113,85 @@ internal sealed class ItemList : IReadOnlyList<Item>
             return this;
         }
 
-        sorted.Sort(Item.Compare);
-        var items = new List<Item>(Count + sorted.Count);
-        var at = 0;
+        // The result consists of runs of this list's items, and of the changes between them.
+        sorted.Sort(static (one, other) => Item.Compare(one.Utf8Text, other.Utf8Text));
+        var runs = new List<Run>();
+        var next = 0;
         foreach (var change in sorted)
         {
-            for (; at < Count && Item.Compare(this[at], change) is <= 0 and var order; at++)
-            {
-                if (order < 0)
-                {
-                    items.Add(this[at]);
-                }
-            }
-
+            var (position, isThere) = Search(change.Utf8Text, from: next);
+            runs.Add(new Run(this, next, position));
             if (change.HasWrites)
             {
-                items.Add(change);
+                runs.Add(new Run(new ItemList(change.Bytes.ToArray(), [0, change.Bytes.Length]), 0, 1));
+            }
+
+            next = isThere ? position + 1 : position;
+        }
+
+        runs.Add(new Run(this, next, Count));
+        return Concat(runs);
+    }
+
+    public IEnumerator<Item> GetEnumerator()
+    {
+        for (var at = 0; at < Count; at++)
+        {
+            yield return this[at];
+        }
+    }
+
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static ItemList Concat(List<Run> runs)
+    {
+        var bytes = GC.AllocateUninitializedArray<byte>(runs.Sum(static run => run.Bytes.Length));
+        var starts = new int[runs.Sum(static run => run.End - run.Start) + 1];
+        var count = 0;
+        foreach (var run in runs)
+        {
+            run.Bytes.CopyTo(bytes.AsSpan(starts[count]));
+            var shift = starts[count] - run.List._starts[run.Start];
+            for (var at = run.Start; at < run.End; at++)
+            {
+                starts[++count] = run.List._starts[at + 1] + shift;
             }
         }
 
-        items.AddRange(_items.Skip(at));
-        return new ItemList(items);
+        return new ItemList(bytes, starts);
     }
 
-    public IEnumerator<Item> GetEnumerator() => _items.GetEnumerator();
+    // How many items are the same in both lists, from these positions on. An item's bytes include its lengths, so
+    // equal bytes divide into the same items.
+    private int CountEqual(int at, ItemList other, int otherAt)
+    {
+        var length = _bytes.AsSpan(_starts[at]).CommonPrefixLength(other._bytes.AsSpan(other._starts[otherAt]));
+        var end = Array.BinarySearch(_starts, _starts[at] + length);
+        return (end >= 0 ? end : ~end - 1) - at;
+    }
 
-    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+    // The position of the item with this text, or else the position at which it belongs.
+    private (int Position, bool IsThere) Search(ReadOnlySpan<byte> text, int from)
+    {
+        var end = Count;
+        while (from < end)
+        {
+            var middle = from + ((end - from) / 2);
+            var order = Item.Compare(this[middle].Utf8Text, text);
+            if (order == 0)
+            {
+                return (middle, true);
+            }
+
+            (from, end) = order < 0 ? (middle + 1, end) : (from, middle);
+        }
+
+        return (from, false);
+    }
+
+    /// <summary>The items of a list from the position <c>Start</c> to that before <c>End</c>.</summary>
+    private readonly record struct Run(ItemList List, int Start, int End)
+    {
+        public ReadOnlySpan<byte> Bytes => List._bytes.AsSpan(List._starts[Start]..List._starts[End]);
+    }
 }

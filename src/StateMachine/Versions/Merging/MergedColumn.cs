@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Unicode;
@@ -172,25 +171,35 @@ internal abstract record MergedColumn
         {
             get
             {
-                var json = new ArrayBufferWriter<byte>();
-                json.Write(IsMap ? "{"u8 : "["u8);
-                foreach (var item in Items)
+                // The brackets, and a comma between two items.
+                var length = 2 + Math.Max(0, Items.Count - 1);
+                for (var at = 0; at < Items.Count; at++)
                 {
-                    // A comma goes before every item but the first, which follows the opening bracket.
-                    json.Write(json.WrittenCount > 1 ? ","u8 : default);
-                    json.Write(item.Utf8Text);
+                    length += Items[at].Utf8Text.Length + (IsMap ? 1 + Items[at].LastWrite.Value.Length : 0);
+                }
+
+                var value = GC.AllocateUninitializedArray<byte>(length);
+                var json = new SpanWriter(value);
+                json.U8(IsMap ? (byte)'{' : (byte)'[');
+                for (var at = 0; at < Items.Count; at++)
+                {
+                    if (at > 0)
+                    {
+                        json.U8((byte)',');
+                    }
+
+                    json.Bytes(Items[at].Utf8Text);
                     if (IsMap)
                     {
-                        json.Write(":"u8);
-                        json.Write(item.LastWrite.Value.Span);
+                        json.U8((byte)':');
+                        json.Bytes(Items[at].LastWrite.Value.Span);
                     }
                 }
 
-                json.Write(IsMap ? "}"u8 : "]"u8);
+                json.U8(IsMap ? (byte)'}' : (byte)']');
+                json.AssertFull();
                 // Bytes of a member's value that are no UTF-8 become replacement characters.
-                return Utf8.IsValid(json.WrittenSpan)
-                    ? json.WrittenMemory
-                    : Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(json.WrittenSpan));
+                return Utf8.IsValid(value) ? value : Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(value));
             }
         }
 

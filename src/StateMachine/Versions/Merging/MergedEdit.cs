@@ -181,8 +181,7 @@ public sealed partial class MergedEdit
 
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
-        OpenCollection(column)
-            .Set(NameOf(element), _writerStamp, memberValue: default);
+        OpenCollection(column).Set(NameOf(element), _writerStamp, memberValue: default);
 
     /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>

@@ -27,20 +27,24 @@ public sealed partial class MergedRow
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
+    // Both are computed when they are first needed. A merge or a page needs neither of most rows that it reads.
+    private ImmutableSortedDictionary<string, MergedColumn>? _columns;
+    private byte[]? _content;
+
     /// <summary>Creates a row in the older form. <see cref="Of"/> creates one with branches.</summary>
     internal MergedRow(
         VersionVector seen,
         ImmutableArray<Stamp> writes,
         Stamp last,
         ReadOnlyMemory<byte> head,
-        ImmutableSortedDictionary<string, MergedColumn> columns
+        ImmutableSortedDictionary<string, MergedColumn>? columns
     )
     {
         Seen = seen;
         Writes = writes;
         Last = last;
         Head = head;
-        Columns = columns;
+        _columns = columns;
     }
 
     /// <summary>A row without any write.</summary>
@@ -71,7 +75,7 @@ public sealed partial class MergedRow
     internal ImmutableArray<Stamp> Writes { get; }
 
     /// <summary>The columns, by name.</summary>
-    internal ImmutableSortedDictionary<string, MergedColumn> Columns { get; }
+    internal ImmutableSortedDictionary<string, MergedColumn> Columns => _columns ??= Branch.Join(_branches);
 
     /// <summary>Whether the row exists.</summary>
     public bool Exists => !Writes.IsEmpty;
@@ -104,9 +108,10 @@ public sealed partial class MergedRow
 
     /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
     internal RowVersion Version =>
-        Exists
-            ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()])
-            : new RowVersion(Last, IsDelete: true, Content: default);
+        Exists ? RowVersion.Of(this) : new RowVersion(Last, IsDelete: true, Content: default);
+
+    /// <summary>The content of that version: the head, and then the JSON.</summary>
+    internal byte[] Content => _content ??= Head.IsEmpty ? Json() : [.. Head.Span, .. Json()];
 
     /// <summary>Creates a row in the form with branches, and joins their columns.</summary>
     internal static MergedRow Of(
@@ -118,7 +123,7 @@ public sealed partial class MergedRow
     {
         ImmutableArray<Branch> sorted = [.. branches.OrderBy(static branch => branch.Stamp)];
         var head = sorted.IsEmpty ? default : sorted[^1].Head;
-        return new MergedRow(seen, [.. sorted.Select(static branch => branch.Stamp)], last, head, Branch.Join(sorted))
+        return new MergedRow(seen, [.. sorted.Select(static branch => branch.Stamp)], last, head, columns: null)
         {
             _branches = sorted,
             _sums = sorted.Aggregate(sums, static (all, branch) => JoinSums(all, branch.Columns)),
@@ -181,11 +186,15 @@ public sealed partial class MergedRow
     /// <summary>The row as JSON, its columns by name.</summary>
     internal byte[] Json()
     {
-        var json = new ArrayBufferWriter<byte>(256);
+        var values = Columns.Select(static column => (Name: column.Key, column.Value.Value)).ToList();
+        // Names with escapes may need more, and then the buffer grows.
+        var json = new ArrayBufferWriter<byte>(
+            2 + values.Sum(static one => one.Name.Length + 4 + (one.Value?.Length ?? 0))
+        );
         json.Write("{"u8);
-        foreach (var (name, column) in Columns)
+        foreach (var (name, column) in values)
         {
-            if (column.Value is { } value)
+            if (column is { } value)
             {
                 json.Write(json.WrittenCount > 1 ? ","u8 : default);
                 UserJson.WriteString(json, name);

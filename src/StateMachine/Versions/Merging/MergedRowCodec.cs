@@ -35,12 +35,19 @@ internal static class MergedRowCodec
     private const byte SetKind = 2;
     private const byte MapKind = 3;
 
+    // The usual space for all of a row but the items of its sets and maps.
+    private const int SpareBytes = 4 << 10;
+
     // The message of the invariant that fails if a count or a length does not fit into its field.
     private const string LimitMessage = "a row has no more of it than its limit";
 
     /// <summary>Writes a row in the form that it has, with or without branches.</summary>
     public static void Write(ByteWriter writer, MergedRow row)
     {
+        var columns = row.IsBranched ? row.Branches.SelectMany(static branch => branch.Columns) : row.Columns;
+        writer.Reserve(
+            SpareBytes + columns.Sum(static column => (column.Value as MergedColumn.Collection)?.Items.Length ?? 0)
+        );
         Write(writer, row.Seen);
         writer.U16(row.Writes.Length, LimitMessage);
         if (row.IsBranched)

@@ -31,7 +31,9 @@ internal static class ReaddedColumns
         var writes = column switch
         {
             MergedColumn.Latest latest => [latest.Stamp],
-            MergedColumn.Collection collection => collection.Items.SelectMany(static item => item.Writes).Select(static write => write.Key),
+            MergedColumn.Collection collection => collection
+                .Items.SelectMany(static item => item.Writes)
+                .Select(static write => write.Key),
             _ => ((MergedColumn.Sum)column)
                 .Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
                 .Where(write => writerSeen.Has(write)),
