@@ -145,6 +145,15 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>The <see cref="Key"/> of a record, without decoding its versions.</summary>
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> record) => ReadWithoutVersions(record, out _).Key;
 
+    /// <summary>Whether two records have the same expiries, and the same bytes for their versions.</summary>
+    /// <exception cref="InvariantException">A record is malformed.</exception>
+    public static bool AreSame(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other)
+    {
+        var expiries = ReadWithoutVersions(one, out var versions).Expiries;
+        var otherExpiries = ReadWithoutVersions(other, out var otherVersions).Expiries;
+        return expiries.IsSame(otherExpiries) && versions.Span.SequenceEqual(otherVersions.Span);
+    }
+
     /// <summary>Decodes all of a record but its versions, whose bytes it returns.</summary>
     internal static SharedRecord ReadWithoutVersions(ReadOnlyMemory<byte> record, out ReadOnlyMemory<byte> versions)
     {

@@ -58,6 +58,17 @@ public sealed class RecordDeltaTests
     }
 
     [Fact]
+    public void Merges_of_two_sites_are_the_same_record_whoever_sent_them()
+    {
+        var first = Add(_large, time: 3, origin: 1, 777);
+        var concurrent = Add(_large, time: 4, origin: 2, 888);
+        var stored = new SharedRecord(Bytes("k"), RowVersions.Of(first.Merge(concurrent))) { Sender = 2 }.ToArray();
+
+        Assert.True(SharedRecord.AreSame(stored, RecordOf(concurrent.Merge(first))));
+        Assert.False(SharedRecord.AreSame(stored, RecordOf(concurrent)));
+    }
+
+    [Fact]
     public void Small_or_rewritten_row_has_no_delta()
     {
         var small = Add(MergedRow.None, time: 2, origin: 1, 1);

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>A delta has arrived whose base this site does not have. The link requests the page again, with whole rows.</summary>
+/// <summary>This site lacks the base of a delta. The link requests the page again, with whole rows.</summary>
 internal sealed class MissingBaseException() : Exception("the base of a delta is not here");
 
 /// <summary>
@@ -31,7 +31,7 @@ internal sealed class DeltaExpander
     /// <summary>Whether the page has had a delta so far.</summary>
     public bool HasSeenDelta { get; private set; }
 
-    /// <summary>Returns the page's next change: with the whole record if it is a delta, and otherwise as it is.</summary>
+    /// <summary>Takes the page's next change, and returns it with its whole record.</summary>
     /// <exception cref="MissingBaseException">The base is not here.</exception>
     /// <exception cref="LinkException">The change is malformed.</exception>
     public SiteChange Expand(IRowReader rows, SiteChange change)

@@ -106,6 +106,24 @@ internal static class IncomingChanges
         };
 
     /// <summary>
+    /// Whether a change has a large merged row exactly as it is stored here, so that it need not even be decoded. That
+    /// is usual after concurrent writes, because each site sends the result of its merge to the other.
+    /// </summary>
+    /// <exception cref="LinkException">The change is malformed.</exception>
+    public static bool IsStoredAlready(IRowReader rows, Table table, in SiteChange change)
+    {
+        var isLargeRow = change is { Kind: SiteChangeKind.Row, Record.Length: >= RecordDelta.MinBaseLength };
+        if (!isLargeRow || table.Definition.Conflicts != ConflictRule.Merge)
+        {
+            return false;
+        }
+
+        var recordKey = SharedRows.RecordKeyOf(table.Name, Parse(change.Record, SharedRecord.KeyOf).Span);
+        return rows.Get(SystemTables.Versions, recordKey, rows.Position.Revision) is { } stored
+            && SharedRecord.AreSame(stored.Value, change.Record);
+    }
+
+    /// <summary>
     /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send. A
     /// comparison repairs such a row, but does not report it as a difference.
     /// </summary>

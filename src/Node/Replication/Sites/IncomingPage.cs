@@ -89,6 +89,10 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
                 var receivedLength = change.Record.Length;
                 change = deltas?.Expand(rows, change) ?? change;
                 growth += change.Record.Length - receivedLength;
+                if (IncomingChanges.IsStoredAlready(rows, table, change))
+                {
+                    continue;
+                }
 
                 // Check throws if a change is invalid, as is a delta that was not requested.
                 var record = IncomingChanges.Check(change, table, now, rows);
