@@ -16,7 +16,8 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     public Task Tables_without_a_leader_keep_their_promises() => RunTwiceAsync(SimulationProcess.Leaderless);
 
     [Fact]
-    public Task Sites_and_subscriptions_keep_their_promises() => RunTwiceAsync(SimulationProcess.Sites);
+    public async Task Sites_and_subscriptions_keep_their_promises() =>
+        Assert.Matches("[1-9][0-9]* deltas", await RunTwiceAsync(SimulationProcess.Sites));
 
     /// <summary>In these runs another site drops a version, which a subscription must not deliver as a write.</summary>
     [Theory, Long]
@@ -30,7 +31,8 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
             .Split(':')[1];
 
     /// <summary>Runs the seeds, and then the last one alone, which must give the same trace.</summary>
-    private async Task RunTwiceAsync(string kind)
+    /// <returns>The report of all seeds.</returns>
+    private async Task<string> RunTwiceAsync(string kind)
     {
         var runs = SimulationProcess.Setting(SimulationProcess.RunsVariable) ?? UsualRuns;
         var last = FirstSeed + runs - 1;
@@ -39,6 +41,7 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
         var alone = await RunAsync(kind, last, runs: 1);
 
         Assert.Equal(TraceOf(all, last), TraceOf(alone, last));
+        return all;
     }
 
     private async Task<string> RunAsync(string kind, int first, int runs)

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Sites;
+
 namespace RaftCluster.Tests.Simulation.Sites;
 
 /// <summary>Puts, deletes, adds and reads at any node of any site.</summary>
@@ -10,6 +12,10 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
 
     /// <summary>A JSON number is exact with so many bits.</summary>
     private const int BitsInRow = 50;
+
+    /// <summary>Makes a merged row long enough to travel as deltas.</summary>
+    private static readonly string _padding =
+        $$""","value":{"text":"{{new string('x', RecordDelta.MinBaseLength)}}"}""";
 
     private int _sumRow;
     private int _homeRow;
@@ -77,6 +83,8 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
             Operation("put", SharedHistory.Marks, "a", mark),
             Operation("put", SharedHistory.Marks, "b", mark)
         );
+        operations +=
+            write.Table == SharedHistory.Sums ? $",{Operation("patch", write.Table, write.Key, _padding)}" : "";
         var reply = await sites.SendAsync(write.Site, "POST", "/v1/txn", $$"""{"then":[{{operations}}]}""");
         write.IsRejected = reply.IsRejected;
         Written += reply.IsDone ? 1 : 0;

@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine.Sites;
-
 namespace RaftCluster.Tests.Simulation.Sites;
 
 /// <summary>One run of sites that share tables. The seed draws the clusters and all that happens.</summary>
@@ -74,16 +72,14 @@ internal static class SitesRun
             }
         }
 
-        // The text makes the merged rows long enough to travel as deltas.
-        var sum = $$"""
-            [{"name":"n","type":"number","merge":"sum","default":0},
-            {"name":"text","type":"string","default":"{{new string('x', RecordDelta.MinBaseLength)}}"}]
+        const string Sum = """
+            [{"name":"n","type":"number","merge":"sum","default":0},{"name":"text","type":"string","nullable":true}]
             """;
         (string Table, string Json)[] tables =
         [
             (SharedHistory.Newest, Definition(sites, "\"conflicts\":\"newest\"")),
             (SharedHistory.Record, Definition(sites, "\"conflicts\":\"record\"")),
-            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{sum}")),
+            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{Sum}")),
             (SharedHistory.Homes, HomeDefinition(sites, sites.World.Pick(sites.All))),
             (SharedHistory.Marks, Definition(sites, "\"conflicts\":\"newest\"")),
         ];

@@ -14,7 +14,6 @@ namespace RaftCluster.Tests.Node.Replication.Sites;
 public sealed class DeltaLinkTests
 {
     private const string Definition = """{"sites":["eu","us"],"conflicts":"merge"}""";
-    private const string LargeRow = $"{TestSites.Table}/rows/k";
 
     [Theory]
     [InlineData(6, true)]
@@ -44,7 +43,7 @@ public sealed class DeltaLinkTests
         await using var received = await ReceivedChanges.StartAsync(eu);
         await ShareLargeRowAsync(eu, us, received);
         await PartAsync(eu, us);
-        await eu.WriteAsync("PATCH", LargeRow, """{"eu":1}""");
+        await eu.SetAsync("k", Row(0).Insert(1, "\"eu\":1,"));
         for (var number = 1; number <= 20; number++)
         {
             await us.SetAsync("k", Row(number));
