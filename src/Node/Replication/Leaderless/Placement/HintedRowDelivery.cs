@@ -1,5 +1,4 @@
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
