@@ -79,10 +79,7 @@ public sealed class NamedNodesTests
         await using var cluster = await TestCluster.StartAsync(3);
         var (first, last) = (cluster.Nodes[0], cluster.Nodes[2]);
         Assert.Equal(201, (await first.Client.PutAsync("a", "1")).Status);
-        Assert.Equal(
-            200,
-            (await first.Client.SendAsync(HttpMethod.Delete, $"/v1/members/{last.Id}", body: null)).Status
-        );
+        await TestCluster.RemoveMemberAsync(first.Client, last.Id);
         await last.EndAsync();
         Directory.Delete(last.Settings.Data, recursive: true);
 

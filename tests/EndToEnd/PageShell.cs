@@ -76,14 +76,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         var leader = (await cluster.LeaderAsync()).Client;
         foreach (var node in _nodes)
         {
-            await Eventually.HoldsAsync(
-                $"{node.Id} is no member",
-                TestCluster.StartBound,
-                async () =>
-                    (await leader.SendAsync(HttpMethod.Delete, $"/v1/members/{node.Id}", body: null)).Status
-                        is 200
-                            or 404
-            );
+            await TestCluster.RemoveMemberAsync(leader, node.Id);
             await node.DisposeAsync();
         }
 

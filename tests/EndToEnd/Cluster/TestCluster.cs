@@ -103,6 +103,15 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Removes a member. An election leaves the outcome unknown, so the request is repeated.</summary>
+    public static Task RemoveMemberAsync(NodeClient through, string id) =>
+        Eventually.HoldsAsync(
+            $"{id} is no member",
+            StartBound,
+            async () =>
+                (await through.SendAsync(HttpMethod.Delete, $"/v1/members/{id}", body: null)).Status is 200 or 404
+        );
+
     /// <summary>A node at addresses that nobody has, which names no members.</summary>
     public static NodeSettings NewSettings(string id, string data, IReadOnlyList<string> options)
     {
