@@ -117,6 +117,10 @@ def main() -> None:
             rounds = [run_round(load, cluster, work, REQUESTS[work], rows) for cluster in (ours, etcd, etcd, ours)]
             print_row(work, mean(rounds[0], rounds[3]), mean(rounds[1], rounds[2]))
 
+        # A node writes its memory out some seconds after the last write. That is no cost of being idle.
+        time.sleep(IDLE_SECONDS)
+        for cluster in (ours, etcd):
+            cluster.processor_seconds_when_idle()
         before = [cluster.processor_seconds() for cluster in (ours, etcd)]
         time.sleep(IDLE_SECONDS)
         for name, cluster, used in zip(("RaftCluster", "etcd"), (ours, etcd), before):
