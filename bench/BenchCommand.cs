@@ -397,4 +397,8 @@ internal static partial class BenchCommand
         && seconds is > 0 and <= 3_600
             ? TimeSpan.FromSeconds(seconds)
             : throw new FormatException($"'{text}' is not a time such as 10s");
+
+    /// <summary>The full path of this process's own data folder inside another folder.</summary>
+    private static string DataFolderIn(string parent) =>
+        Path.Combine(Path.GetFullPath(parent), $"raftcluster-bench-{Environment.ProcessId}");
 }

@@ -35,9 +35,7 @@ internal static partial class BenchCommand
             (parsed, stop) =>
                 OrOneLineAsync(async () =>
                 {
-                    var data = Path.GetFullPath(
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
-                    );
+                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
                     Directory.CreateDirectory(data);
                     try
                     {

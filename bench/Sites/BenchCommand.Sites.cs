@@ -49,9 +49,7 @@ internal static partial class BenchCommand
             (parsed, stop) =>
                 OrOneLineAsync(async () =>
                 {
-                    var data = Path.GetFullPath(
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
-                    );
+                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
                     Console.WriteLine(SitesRun.Head);
                     foreach (var pair in Pairs(parsed, data))
                     {

@@ -33,10 +33,7 @@ internal static partial class BenchCommand
             (parsed, stop) =>
                 OrOneLineAsync(async () =>
                 {
-                    var data = Path.Combine(
-                        Path.GetFullPath(parsed.GetRequiredValue(folder)),
-                        $"raftcluster-bench-{Environment.ProcessId}"
-                    );
+                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
                     Directory.CreateDirectory(data);
                     try
                     {
