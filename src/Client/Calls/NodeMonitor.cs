@@ -199,8 +199,8 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             return await http.SendAsync(request, cancellation);
         }
 
-        // The blocking transport takes an AttemptTimer, and that takes a monitor. This monitor would start probes for
-        // the probe, and would count any response as a sign of life, even a proxy's error. So use a separate one.
+        // The blocking transport needs an AttemptTimer, which reports to a monitor. The probe gets a monitor of its
+        // own. Otherwise it would start further probes, and a proxy's error response would count as the node's.
         var unwatched = new NodeMonitor(options with { Endpoints = [endpoint] }, http);
         var limit = _probeTimeout + Interval;
         var limits = new AttemptLimits(Idle: limit, Total: limit, AbandonsSilentNode: false);

@@ -4,8 +4,8 @@ using static RaftCluster.StateMachine.Subscriptions.SubscriptionProgress;
 namespace RaftCluster.StateMachine.Subscriptions;
 
 /// <summary>
-/// What has changed in a subscription's progress since the save before. The first delta of a series, the snapshot,
-/// starts from nothing, and so lists everything. docs/internals/formats/subscriptions.md specifies its bytes.
+/// A delta lists the changes to a subscription's progress since the previous save. A snapshot is the first delta of a
+/// series, and lists all progress. docs/internals/formats/subscriptions.md specifies its bytes.
 /// </summary>
 /// <param name="Changed">The new progress, with only those open events and parked lanes that have changed.</param>
 public sealed record ProgressDelta(SubscriptionProgress Changed)

@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// What the background jobs derive their work from, apart from the rows and the time. A job that has found nothing to
-/// do skips its walk over the tables while this stays equal, so an idle node's cost does not grow with them.
+/// Background jobs decide their work from these values, the rows and the time. A job that found no work skips the
+/// tables until one of the values changes, so an idle node's cost does not grow with the number of tables.
 /// </summary>
 /// <remarks>
 /// A job reads this before it looks for work, so that a change in between causes another pass. A job that starts to
