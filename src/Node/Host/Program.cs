@@ -11,7 +11,7 @@ using RaftCluster.Node.Tools.Offline;
 // Only in the build for chaos tests: switch on a deliberate bug (a mutant), which the tests must detect.
 RaftCluster.StateMachine.Mutant.Begin(
     Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
-    static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
+    static () => RaftCluster.Node.Consensus.UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
 );
 #endif
 
