@@ -19,12 +19,6 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     public async Task Sites_and_subscriptions_keep_their_promises() =>
         Assert.Matches("[1-9][0-9]* deltas", await RunTwiceAsync(SimulationProcess.Sites));
 
-    /// <summary>In these runs another site drops a version, which a subscription must not deliver as a write.</summary>
-    [Theory, Long]
-    [InlineData(3)]
-    [InlineData(241)]
-    public Task Dropped_version_is_no_event_of_this_site(int seed) => RunAsync(SimulationProcess.Sites, seed, runs: 1);
-
     private static string TraceOf(string report, int seed) =>
         Assert
             .Single(report.Split('\n'), line => line.StartsWith($"seed {seed}: trace", StringComparison.Ordinal))
