@@ -83,6 +83,15 @@ public static class Mutant
     /// <summary>A subscription moves past an event whose attempt failed.</summary>
     public const string PassFailedEvent = "pass-failed-event";
 
+    /// <summary>A restore to a revision takes the progress of subscriptions from the end of the increment.</summary>
+    public const string RestoreLaterProgress = "restore-later-progress";
+
+    /// <summary>A change counts for the site of the row's newest version, even if another one has arrived.</summary>
+    public const string NameNewestSite = "name-the-newest-site";
+
+    /// <summary>A change that only removes a version may count for this site.</summary>
+    public const string NameOwnSiteForRemoval = "name-own-site-for-removal";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -92,6 +101,9 @@ public static class Mutant
         ProgressBeforeResponse,
         ForgetClaims,
         PassFailedEvent,
+        RestoreLaterProgress,
+        NameNewestSite,
+        NameOwnSiteForRemoval,
         .. PlacementMutants.All,
         AcknowledgeBeforeFlush,
         ReadWithoutBarrier,

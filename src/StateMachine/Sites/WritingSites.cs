@@ -60,6 +60,13 @@ internal sealed class WritingSites(IRowReader rows)
     {
         var before = earlier.Versions;
         var after = record.Versions;
+#if CHAOS
+        if (Mutant.Is(Mutant.NameNewestSite))
+        {
+            return after.Newest!.Stamp.Origin;
+        }
+
+#endif
         // A row that is not merged by columns keeps its concurrent versions, so they can be compared one by one.
         if (after.Merged is null)
         {
@@ -87,6 +94,13 @@ internal sealed class WritingSites(IRowReader rows)
 
         // Otherwise it is the latest write that the row had not seen before.
         var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
+#if CHAOS
+        if (Mutant.Is(Mutant.NameOwnSiteForRemoval))
+        {
+            return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
+        }
+
+#endif
         if (after.Merged is null && after.Versions.Length < before.Versions.Length)
         {
             // A version is gone and none has arrived. A local write always adds one, so another site has caused this:

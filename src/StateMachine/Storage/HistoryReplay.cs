@@ -92,6 +92,21 @@ public sealed class HistoryReplay : IDisposable
     /// <exception cref="StorageException">The disk failed.</exception>
     public void StoreProgress(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
+#if CHAOS
+        // A deliberate bug: the later progress is only cut off at this revision.
+        if (!isAtEnd && part == ProgressPart.Position && Mutant.Is(Mutant.RestoreLaterProgress))
+        {
+            var later = Subscriptions.SubscriptionProgress.Read(record);
+            var cut = later with
+            {
+                Reached = later.Reached.Revision > Position.Revision ? new(Position.Revision + 1, 0) : later.Reached,
+                RowsAt = later.RowsAt > Position.Revision ? 0 : later.RowsAt,
+                Open = later.Open.RemoveAll(open => open.Place.Revision > Position.Revision),
+            };
+            (record, isAtEnd) = (record with { Content = cut.ToArray() }, true);
+        }
+
+#endif
         _progress.Store(name, part, record, isAtEnd);
         Commit(Position);
     }

@@ -116,7 +116,7 @@ internal sealed class LinkedSites : IDisposable
     }
 
     /// <summary>Repeats a request until it is done.</summary>
-    public Task InsistAsync(SimulatedSite site, string method, string target, string json) =>
+    public Task InsistAsync(SimulatedSite site, string method, string target, string? json) =>
         World.UntilAsync(async () =>
             await SendAsync(site, method, target, json) is { IsDone: false } reply
                 ? $"{method} {target} at {site} gets {reply}"

@@ -59,6 +59,7 @@ internal sealed partial class SharedHistory(World world)
             if (write.CommittedAt is null)
             {
                 write.CommittedAt = entry.At;
+                write.Revision = done.Revision;
                 write.Time = Writes
                     .Where(known => known.KnownAt.ContainsKey(site))
                     .Select(known => known.Time)
@@ -90,6 +91,7 @@ internal sealed partial class SharedHistory(World world)
         foreach (var write in Writes.Where(write => write.KnownAt.GetValueOrDefault(site) > length))
         {
             write.KnownAt.Remove(site);
+            write.Revision = write.Site == site ? null : write.Revision;
             write.MayBeLost |= write.KnownAt.Count == 0 && write.CommittedAt > equalAt;
         }
 

@@ -23,6 +23,9 @@ internal sealed class SharedWrite(string mark, SimulatedSite site, string table,
     /// <summary>When its site has put it into the log; null while that is not known to be committed.</summary>
     public TimeSpan? CommittedAt { get; set; }
 
+    /// <summary>Its revision at its site; null while it is not committed, and when its site has lost it.</summary>
+    public long? Revision { get; set; }
+
     /// <summary>The time of its stamp: its site's clock, or that of a later write which its site had.</summary>
     public TimeSpan? Time { get; set; }
 

@@ -13,6 +13,7 @@ internal sealed class SimulatedSite
         Skew = sites.MaxSkew * world.Random.NextDouble();
         History = new History((ulong)world.Random.NextInt64(), 1);
         Log = new SiteLog(this, sites.Network, world);
+        Backups = new SiteBackups(this, world, folder.Sub($"{name}-backups"));
         Nodes =
         [
             .. Enumerable
@@ -31,7 +32,12 @@ internal sealed class SimulatedSite
 
     public SiteLog Log { get; }
 
+    public SiteBackups Backups { get; }
+
     public List<SiteNode> Nodes { get; }
+
+    /// <summary>A node that has applied the most entries.</summary>
+    public SiteNode Foremost => Nodes.MaxBy(node => node.Store.Applied.Index)!;
 
     /// <summary>Whether it was ever set back or restored.</summary>
     public bool WentBack { get; set; }

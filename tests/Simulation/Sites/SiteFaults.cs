@@ -6,20 +6,28 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Tests.Simulation.Sites;
 
 /// <summary>Injects faults into sites. A run uses only some kinds, so that those meet more often.</summary>
-internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteClients clients, SiteAudit audit)
+internal sealed class SiteFaults(
+    LinkedSites sites,
+    SharedHistory history,
+    SiteClients clients,
+    SiteAudit audit,
+    Dictionary<SimulatedSite, SiteWorkers> workers
+)
 {
     private readonly World _world = sites.World;
 
-    /// <summary>The length of each site's log when it had all tables. It is never set back further.</summary>
-    private readonly Dictionary<SimulatedSite, int> _shared = sites.All.ToDictionary(
+    /// <summary>
+    /// The length of each site's log when it had all tables, or after its last restore. It never goes back further.
+    /// </summary>
+    private readonly Dictionary<SimulatedSite, int> _oldest = sites.All.ToDictionary(
         site => site,
         site => site.Log.MaxApplied
     );
 
-    /// <summary>The length of each restored site's log when its operator had named it again.</summary>
-    private readonly Dictionary<SimulatedSite, int> _named = [];
+    /// <summary>The length of each restored site's log when its operator had resumed it.</summary>
+    private readonly Dictionary<SimulatedSite, int> _resumed = [];
 
-    private Task _naming = Task.CompletedTask;
+    private Task _recovery = Task.CompletedTask;
 
     /// <summary>Injects faults for some time. The time for which the sites settle in between does not count.</summary>
     public async Task RunAsync(TimeSpan time)
@@ -41,7 +49,7 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
             MoveHome,
         ];
         var brief = Array.FindAll(all, _ => _world.Chance(0.6));
-        var goesBack = _world.Chance(0.4);
+        var goesBack = _world.Chance(0.5);
         while (time > TimeSpan.Zero)
         {
             var pause = _world.Between(200, 4000);
@@ -63,12 +71,13 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
         }
     }
 
-    /// <summary>Ends all faults, and audits the sites.</summary>
+    /// <summary>Ends all faults, and audits the sites and their subscriptions.</summary>
     public async Task SettleAsync()
     {
         await sites.HealAsync();
-        await _naming;
+        await _recovery;
         await audit.RunAsync();
+        await Task.WhenAll(workers.Values.Select(one => one.FinishAsync()));
         clients.IsHomeInDoubt = false;
         clients.ChangeHomeRow();
     }
@@ -142,33 +151,38 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
         _world.Start(() => sites.SendAsync(node.Site, "PUT", $"/v1/tables/{SharedHistory.Homes}", definition));
     }
 
-    /// <summary>Sets the folders of a site back, or restores it from a backup of that moment.</summary>
+    /// <summary>Sets the folders of a site back, or restores it to the revision of that moment.</summary>
     private async Task GoBackAsync(SimulatedSite site)
     {
-        var (length, isRestore) = (_world.Random.Next(_shared[site], site.Log.MaxApplied + 1), _world.Chance(0.5));
+        var (length, isRestore) = (_world.Random.Next(_oldest[site], site.Log.MaxApplied + 1), _world.Chance(0.6));
         _world.Note($"{site} is {(isRestore ? "restored" : "set back")} from entry {site.Log.MaxApplied} to {length}");
         site.Nodes.ForEach(node => Kill(node, _world.Between(200, 3000)));
         await _world.DelayAsync(1, 2);
+        if (isRestore)
+        {
+            length = await site.Backups.RestoreAsync(_world.Random.Next(_oldest[site], length + 1), length);
+            _oldest[site] = length;
+            site.History = new History((ulong)_world.Random.NextInt64(), site.History.Epoch + 1);
+        }
+
         site.WentBack = clients.IsHomeInDoubt = true;
         history.NoteSetBack(site, length, audit.EqualAt);
         site.Nodes.ForEach(node => node.Empty());
         site.Log.SetBack(length);
-        if (isRestore)
-        {
-            site.History = new History((ulong)_world.Random.NextInt64(), site.History.Epoch + 1);
-        }
+        workers[site].NoteSetBack(site.Log.TimeOf(length));
 
-        // A restored site waits for its operator, and so does one that is set back to before the operator's command.
-        if (isRestore || length < _named.GetValueOrDefault(site))
+        // A restored site waits for its operator, and so does one that is set back to before the operator's commands.
+        if (isRestore || length < _resumed.GetValueOrDefault(site))
         {
-            _naming = NameAsync(site);
+            _recovery = ResumeAsync(site);
         }
     }
 
-    private async Task NameAsync(SimulatedSite site)
+    private async Task ResumeAsync(SimulatedSite site)
     {
         await _world.DelayAsync(1000, 15_000);
         await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
-        _named[site] = site.Log.MaxApplied;
+        await workers[site].ResumeAsync();
+        _resumed[site] = site.Log.MaxApplied;
     }
 }

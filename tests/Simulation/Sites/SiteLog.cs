@@ -31,6 +31,9 @@ internal sealed class SiteLog(SimulatedSite site, Network network, World world)
     /// <summary>How many entries some node has applied.</summary>
     public int MaxApplied { get; private set; }
 
+    /// <summary>When a committed entry was proposed.</summary>
+    public TimeSpan TimeOf(int index) => _committed[index - 1].At;
+
     /// <summary>Whether a leader can prove to this node that it leads.</summary>
     public bool Confirms(ModelConsensus asker) =>
         HasQuorum() && AreConnected(_leader!.Node, asker.Node) && asker.Leadership.Term == _term;
@@ -98,6 +101,24 @@ internal sealed class SiteLog(SimulatedSite site, Network network, World world)
         site.Nodes.ForEach(node => Apply(node, length));
     }
 
+    /// <summary>Gives a node the entries that it lacks, up to an index.</summary>
+    public void Apply(SiteNode node, int upTo)
+    {
+        for (var index = (int)node.Store.Applied.Index + 1; index <= upTo; index++)
+        {
+            var (entry, before) = (_committed[index - 1], node.Store.Applied.Revision);
+            var outcomes = node.Store.Apply(index, entry.Term, entry.Bytes);
+            if (index > MaxApplied)
+            {
+                MaxApplied = index;
+                world.Record(entry.Bytes);
+                Applied?.Invoke(entry, outcomes, node, before);
+            }
+
+            node.Process?.Consensus.NoteApplied(entry, outcomes);
+        }
+    }
+
     private bool AreConnected(SiteNode one, SiteNode other) =>
         one.IsRunning && other.IsRunning && network.Joins(one, other);
 
@@ -123,23 +144,6 @@ internal sealed class SiteLog(SimulatedSite site, Network network, World world)
             {
                 Apply(node, Length);
             }
-        }
-    }
-
-    private void Apply(SiteNode node, int upTo)
-    {
-        for (var index = (int)node.Store.Applied.Index + 1; index <= upTo; index++)
-        {
-            var (entry, before) = (_committed[index - 1], node.Store.Applied.Revision);
-            var outcomes = node.Store.Apply(index, entry.Term, entry.Bytes);
-            if (index > MaxApplied)
-            {
-                MaxApplied = index;
-                world.Record(entry.Bytes);
-                Applied?.Invoke(entry, outcomes, node, before);
-            }
-
-            node.Process?.Consensus.NoteApplied(entry, outcomes);
         }
     }
 }

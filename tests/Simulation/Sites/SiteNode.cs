@@ -34,14 +34,20 @@ internal sealed class SiteNode(SimulatedSite site, string name, string data)
         return [.. rows.Range(table, keys ?? KeyRange.All, rows.Position.Revision)];
     }
 
-    /// <summary>Empties the store of a node that is down.</summary>
+    /// <summary>Gives a node that is down the store with which its site's history begins.</summary>
     public void Empty()
     {
         Store.Abandon();
         Directory.Delete(data, recursive: true);
 
         // A killed process may still hold a view of the old store, and with it RocksDB's lock on that path.
-        Store = Open(Directory.CreateDirectory(Path.Combine(data, $"disk{++_emptied}")).FullName);
+        var folder = Directory.CreateDirectory(Path.Combine(data, $"disk{++_emptied}")).FullName;
+        if (site.Backups.Restored is { } restored)
+        {
+            FolderCopy.Make(restored, folder);
+        }
+
+        Store = Open(folder);
     }
 
     public override string ToString() => name;

@@ -14,7 +14,13 @@ internal static class SitesRun
         using var sites = new LinkedSites(world);
         var history = new SharedHistory(world);
         var clients = new SiteClients(sites, history, world);
-        sites.All.ForEach(site => site.Log.Applied = history.NoteApplied);
+        var records = new RecordChecks(sites, world);
+        foreach (var site in sites.All)
+        {
+            site.Log.Applied = history.NoteApplied;
+            site.Log.Applied += (_, _, node, revisionBefore) => records.Run(node, revisionBefore);
+        }
+
         await world.RunAsync(() => PlayAsync(sites, history, clients));
         Console.WriteLine($"{sites.Deltas} deltas, {sites.PagesWithoutDeltas} pages requested again with whole rows");
         return clients.Written;
@@ -38,24 +44,27 @@ internal static class SitesRun
         sites.Beat();
         await ShareAsync(sites);
         await audit.RunAsync();
-        var workers = sites.All.ConvertAll(site => new SiteWorkers(sites, site, history, world));
-        await Task.WhenAll(workers.Select(one => one.SubscribeAsync()));
+        var workers = sites.All.ToDictionary(site => site, site => new SiteWorkers(sites, site, history, world));
+        await Task.WhenAll(workers.Values.Select(one => one.SubscribeAsync()));
         var maxPauseMs = world.Pick<double>([1000, 4000]);
         for (var client = 0; client < ClientCount; client++)
         {
             world.Start(() => sites.RepeatAsync(maxPauseMs, clients.SendOneAsync));
         }
 
-        for (var worker = 0; worker < WorkerCount; worker++)
+        foreach (var one in workers.Values)
         {
-            workers.ForEach(one => world.Start(() => sites.RepeatAsync(2000, one.WorkAsync)));
+            world.Start(() => sites.RepeatAsync(60_000, one.ReplayAsync));
+            for (var worker = 0; worker < WorkerCount; worker++)
+            {
+                world.Start(() => sites.RepeatAsync(2000, one.WorkAsync));
+            }
         }
 
-        var faults = new SiteFaults(sites, history, clients, audit);
+        var faults = new SiteFaults(sites, history, clients, audit, workers);
         await faults.RunAsync(_faultTime);
         await faults.SettleAsync();
-        await Task.WhenAll(workers.Select(one => one.FinishAsync()));
-        world.Require(workers.Exists(one => one.HasSeenDeltas), "no subscription has saved a delta");
+        world.Require(workers.Values.Any(one => one.HasSeenDeltas), "no subscription has saved a delta");
         await world.UntilAsync(audit.FindTombstone);
         await audit.RunAsync();
     }
