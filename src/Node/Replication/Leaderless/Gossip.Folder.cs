@@ -3,10 +3,17 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The gossip state in the replica's folder: loading it, storing it, and whether to trust it. The state has the
-/// members, and the generation: a counter that each sweep of tombstones raises. It is stored with the id of the
-/// cluster's history, which each recovery or restore changes. <c>nodes.HistoryId</c> is the current id, from this
-/// node's Raft log, and <c>local.Open()</c> returns the replica.
+/// Keeps the gossip state (the members, and the generation that tombstone sweeps raise) in the replica's folder. The
+/// state is stored with the id of the cluster's history, which each recovery or restore changes. At its first use, the
+/// folder is one of three kinds (<see cref="LoadStored"/>):
+/// <list type="bullet">
+/// <item>New: the state starts with the members from the Raft log.</item>
+/// <item>From an earlier process: its state is used. But the folder may be an old copy, as from a disk snapshot, which
+/// only another replica's frame can reveal (<see cref="IsUnconfirmed"/>, <see cref="HasMissedDeletes"/>).</item>
+/// <item>From before a recovery or restore: it is not used until <see cref="Adopt"/>.</item>
+/// </list>
+/// <c>nodes.HistoryId</c> is the current id, from this node's Raft log, and <c>local.Open()</c> returns the replica.
+/// <c>Newest()</c> returns the current state with its encoding, as an immutable snapshot that <c>_current</c> holds.
 /// </content>
 internal sealed partial class Gossip
 {
@@ -14,10 +21,11 @@ internal sealed partial class Gossip
     private volatile Snapshot? _persisted;
     private ulong _persistedHistory;
 
-    private volatile bool _wasStored;
-
-    // Whether this process has received another replica's gossip state.
+    /// <summary>Whether this process has received another replica's gossip state.</summary>
     private volatile bool _hasReceivedFrame;
+
+    // The values of WasStored and FormerHistory, which the first use of the state sets.
+    private volatile bool _wasStored;
     private volatile FolderMetadata? _formerHistory;
 
     /// <summary>
@@ -65,19 +73,17 @@ internal sealed partial class Gossip
             return false;
         }
 
-        // A new folder is behind that generation too, but has no old rows. One that this process has created, and that
-        // knows of no sweep, is certainly new.
-        if (!_wasStored && generation == 0)
-        {
-            return false;
-        }
-
-        // Otherwise its contents tell. A new folder's tables are incomplete until it has fetched their rows. And before
-        // it has met a peer, its only rows are its own new writes, which no sweep can have deleted.
-        var replica = local.Open();
-        return replica.Tables.States.ContainsValue(Completeness.Complete)
-            || (!replica.HasNeverMetPeer && HasAnyRow(replica));
+        // A new folder is behind that generation too, but has no old rows.
+        var isCertainlyNew = !_wasStored && generation == 0;
+        return !isCertainlyNew && MayHaveOldRows(local.Open());
     }
+
+    /// <summary>
+    /// Tells an old folder from a new one by its contents. A new folder's tables are incomplete until it has fetched
+    /// their rows. And before it has met a peer, its only rows are its own new writes, which no sweep can have deleted.
+    /// </summary>
+    private static bool MayHaveOldRows(LocalReplica replica) =>
+        replica.Tables.States.ContainsValue(Completeness.Complete) || (!replica.HasNeverMetPeer && HasAnyRow(replica));
 
     /// <summary>
     /// Starts to use the folder of <see cref="FormerHistory"/>, once <c>FolderGuard</c> has dropped the tables that the
@@ -90,24 +96,29 @@ internal sealed partial class Gossip
     {
         lock (_gate)
         {
-            var former = _formerHistory!;
             if (keepsState)
             {
-                // The members of another history don't apply to this cluster, so only the sweep progress is taken over.
-                // But the history can turn out to be the same: a node with an empty log learns the current id only
-                // after it has opened the folder.
-                var stored = former.GossipState;
-                Merge(former.History == nodes.HistoryId ? stored : stored with { Members = Membership });
-                ContinueWithStoredFolder();
-                if (former.History != nodes.HistoryId)
-                {
-                    // The cluster was recovered without its other disks, which may join later with rows that no replica
-                    // knows. This announces that in the gossip state, for the next two generations.
-                    ExpectReturningRows();
-                }
+                AdoptStoredState(_formerHistory!);
             }
 
             _formerHistory = null;
+        }
+    }
+
+    /// <summary>Merges the state of a folder that seemed to be from another history. Called under the lock.</summary>
+    private void AdoptStoredState(FolderMetadata former)
+    {
+        // The members of another history don't apply to this cluster, so only the sweep progress is taken over. But the
+        // history can turn out to be the same: a node with an empty log learns the current id only after it has opened
+        // the folder.
+        var stored = former.GossipState;
+        Merge(former.History == nodes.HistoryId ? stored : stored with { Members = Membership });
+        ContinueWithStoredFolder();
+        if (former.History != nodes.HistoryId)
+        {
+            // The cluster was recovered without its other disks, which may join later with rows that no replica knows.
+            // Announce that to all replicas.
+            ExpectReturningRows();
         }
     }
 
@@ -117,9 +128,8 @@ internal sealed partial class Gossip
     /// </summary>
     public async ValueTask PersistAsync()
     {
-        // A snapshot is an immutable state with its encoding, and _current is the newest. So comparing references shows
-        // whether the state has changed.
         var snapshot = Newest();
+
         // The stored state of a former history must stay as it is until the folder is adopted.
         if (_formerHistory is not null)
         {
@@ -128,7 +138,8 @@ internal sealed partial class Gossip
 
         // An empty node learns the history's id from the log, which may be after it first stored the state.
         var history = nodes.HistoryId;
-        if (!ReferenceEquals(snapshot, _persisted) || history != _persistedHistory)
+        var hasChanged = !ReferenceEquals(snapshot, _persisted) || history != _persistedHistory;
+        if (hasChanged)
         {
             // The callback runs just before the write, so that an older state never replaces a newer one.
             await local
@@ -141,8 +152,9 @@ internal sealed partial class Gossip
             _persistedHistory = history;
         }
 
-        // A new folder has met a peer once it has stored a peer's generation, which is certain only if the stored
-        // snapshot is still the newest. Recording it earlier could make HasMissedDeletes blame it after a crash.
+        // Once a new folder has stored a peer's generation, it stops counting as new. That is certain only if the
+        // stored snapshot is still the newest. Otherwise a crash could leave it with rows and an old generation, and
+        // HasMissedDeletes would take it for rolled back.
         if (_hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
@@ -156,7 +168,7 @@ internal sealed partial class Gossip
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
 
-    /// <summary>Empty bounds cover all keys, and a read returns its first row however long that is.</summary>
+    /// <summary>Reads one row from all keys (empty bounds). The first is returned whatever its size.</summary>
     private static bool HasAnyRow(LocalReplica replica) =>
         replica.Read(from: [], to: [], max: 1, maxBytes: 1).Count > 0;
 

@@ -244,26 +244,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _nodes.ReplicaHandler = null;
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
-
-        // A write that already has its quorum may still be queued for other replicas. Wait briefly for those, with a
-        // ping on the same channel, which returns only after them. A ping must name a table, and any will do.
-        var anyTable = _local.Current?.Tables.States.Keys.FirstOrDefault() ?? 0;
-        var hasStoredTable = anyTable > 0;
-        if (hasStoredTable)
-        {
-            // Placed tables can be on any member, and the others only on voters.
-            IEnumerable<string> receivers =
-                Tables.Placed.Count > 0
-                    ? _services.Gossip.Members.Remove(_services.Options.Node)
-                    : _services.Gossip.Membership.Others;
-            var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, anyTable);
-            Task sent = Task.WhenAll(
-                receivers.Select(node => _services.Peers.RequestAsync(node, ping, PeerChannel.CopyWrites))
-            );
-            await sent.WaitAsync(_shutdownTimeout, _services.Time)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
+        await WaitForQueuedWritesAsync().ConfigureAwait(false);
         await _handOff.DisposeAsync();
         await _local.DisposeAsync();
     }
@@ -276,6 +257,32 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public Task<IReplicaRows?> StartBackupAsync(bool isLocal, CancellationToken stop) =>
         ReplicaBackup.StartAsync(_services, Pages, _server, isLocal, stop);
 
+    /// <summary>
+    /// A write that already has its quorum may still be queued for other replicas. This waits briefly for those, with a
+    /// ping on the same channel, which returns only after them.
+    /// </summary>
+    private async Task WaitForQueuedWritesAsync()
+    {
+        // A ping must name a table, and any will do. The id is 0 if this node stores none.
+        var anyTable = _local.Current?.Tables.States.Keys.FirstOrDefault() ?? 0;
+        if (anyTable <= 0)
+        {
+            return;
+        }
+
+        // Placed tables can be on any member, and the others only on voters.
+        IEnumerable<string> receivers =
+            Tables.Placed.Count > 0
+                ? _services.Gossip.Members.Remove(_services.Options.Node)
+                : _services.Gossip.Membership.Others;
+        var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, anyTable);
+        Task sent = Task.WhenAll(
+            receivers.Select(node => _services.Peers.RequestAsync(node, ping, PeerChannel.CopyWrites))
+        );
+        await sent.WaitAsync(_shutdownTimeout, _services.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Called when the log has created, changed or dropped a table, or changed a layout.</summary>
     private void OnDefinitionsChanged()
     {
         // A folder that exists without any table needs the maintenance too, which removes the rows of dropped tables.

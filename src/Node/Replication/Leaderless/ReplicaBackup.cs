@@ -93,29 +93,16 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
 
         var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
-        for (var tableIndex = 0; tableIndex < tables.Length; tableIndex++)
+        foreach (var (tableIndex, table) in tables.Index())
         {
-            var table = tables[tableIndex];
             if (Partitions.IsPlaced(table))
             {
-                // Reading an empty range checks that enough owners of each partition respond.
-                var emptyRange = StorageKeyRange.Of(table.Created) with
-                {
-                    To = StorageKeys.Of(table.Created, []),
-                };
-                await backup
-                    .ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: isLocal), stop)
-                    .ConfigureAwait(false);
-                continue;
+                await backup.CheckOwnersAsync(table, stop).ConfigureAwait(false);
             }
-
-            // All voters store this table. Wait only for enough pings, so that a silent node causes no delay.
-            while (backup.PendingPings() is { Length: > 0 } pending && !backup.HasEnoughReplicas(tableIndex))
+            else
             {
-                await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
+                await backup.CheckVotersAsync(tableIndex, stop).ConfigureAwait(false);
             }
-
-            backup.ThrowIfTooFew(table, backup.CountUsableReplicas(tableIndex));
         }
 
         return backup;
@@ -132,11 +119,10 @@ internal sealed class ReplicaBackup : IReplicaRows
             for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
                 // Both read from every replica that responds, and then check that those were enough.
-                var page = await (
-                    Partitions.IsPlaced(table)
-                        ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
-                        : ReadPageAsync(table, remaining, CountUsableReplicas(tableIndex), stop)
-                ).ConfigureAwait(false);
+                var reading = Partitions.IsPlaced(table)
+                    ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
+                    : ReadFromVotersAsync(table, remaining, CountUsableReplicas(tableIndex), stop);
+                var page = await reading.ConfigureAwait(false);
                 output.ResetWrittenCount();
                 foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
                 {
@@ -191,6 +177,27 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
     }
 
+    /// <summary>Throws unless enough owners of each partition of a placed table respond to an empty read.</summary>
+    private async Task CheckOwnersAsync(Table table, CancellationToken stop)
+    {
+        var emptyRange = StorageKeyRange.Of(table.Created) with { To = StorageKeys.Of(table.Created, []) };
+        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
+    /// that a silent node causes no delay.
+    /// </summary>
+    private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
+    {
+        while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
+        {
+            await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
+        }
+
+        ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
+    }
+
     /// <summary>
     /// The time by which rows count as expired: that of the slowest voter, so that a fast clock removes no row from the
     /// backup. Without any response it is 0, so no row counts as expired.
@@ -210,7 +217,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
     /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
-    private async Task<ReplicaPage> ReadPageAsync(
+    private async Task<ReplicaPage> ReadFromVotersAsync(
         Table table,
         StorageKeyRange range,
         int usableReplicas,
@@ -228,25 +235,26 @@ internal sealed class ReplicaBackup : IReplicaRows
         var pages = replicaPages ?? [];
         stop.ThrowIfCancellationRequested();
         ThrowIfTooFew(table, pages.Count);
-        var replica = _services.Local.Open();
-        // The pages include the local one if this node is a voter (it has an index), and its replica is complete.
-        var hasLocalPage =
-            _services.Gossip.Membership.LocalIndex >= 0
-            && pages.Count > 0
-            && replica.Tables.CompletenessOf(table.Created) == Completeness.Complete;
-        if (!hasLocalPage)
-        {
-            // The read may have left the local replica out, as a learner's or an incomplete one. It may still be the
-            // only one with a row. If the read did include it, merging it twice does no harm.
-            pages.Add(ReplicaPage.Read(replica, range));
-        }
-
-        if (_services.Tables.IsDropped(table.Created))
-        {
-            throw DroppedError(table);
-        }
+        AddLocalPageIfMissing(pages, table, range);
+        ThrowIfDropped(table);
 
         return RowPages.Merge(pages);
+    }
+
+    /// <summary>
+    /// A quorum read leaves the local replica out if it is a learner's or incomplete. It may still be the only one with
+    /// a row, so this adds its page. If the read did include it, merging it twice does no harm.
+    /// </summary>
+    private void AddLocalPageIfMissing(List<ReplicaPage> pages, Table table, StorageKeyRange range)
+    {
+        var replica = _services.Local.Open();
+        var isVoter = _services.Gossip.Membership.LocalIndex >= 0;
+        var hasLocalPage =
+            isVoter && pages.Count > 0 && replica.Tables.CompletenessOf(table.Created) == Completeness.Complete;
+        if (!hasLocalPage)
+        {
+            pages.Add(ReplicaPage.Read(replica, range));
+        }
     }
 
     /// <summary>
@@ -262,10 +270,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         var page = new PlacedPage(_services, _server, table, range, options);
         await page.ReadAsync(reservation: null, stop).ConfigureAwait(false);
         stop.ThrowIfCancellationRequested();
-        if (_services.Tables.IsDropped(table.Created))
-        {
-            throw DroppedError(table);
-        }
+        ThrowIfDropped(table);
 
         // A restore can leave out the rows of placed tables, to load them later. Until then they would be missing here.
         if (!_acceptsMinority && _services.Layouts.Of(table.Created) is { IsLoading: true })
@@ -289,8 +294,13 @@ internal sealed class ReplicaBackup : IReplicaRows
         return RowPages.Merge(page.Pages);
     }
 
-    private static IOException DroppedError(Table table) =>
-        new($"{table.Name} was dropped while the backup was made: make it again");
+    private void ThrowIfDropped(Table table)
+    {
+        if (_services.Tables.IsDropped(table.Created))
+        {
+            throw new IOException($"{table.Name} was dropped while the backup was made: make it again");
+        }
+    }
 
     /// <summary>
     /// How many voters have responded to the pings so far, and have lost no writes of the table with this index in
@@ -313,13 +323,12 @@ internal sealed class ReplicaBackup : IReplicaRows
         if (!AreEnough(replicas))
         {
             // Replicas reject a dropped table, which looks as if too few had responded.
-            throw _services.Tables.IsDropped(table.Created)
-                ? DroppedError(table)
-                : new IOException(
-                    $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of "
-                        + $"{table.Name} respond and are complete, so the backup might lack "
-                        + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
-                );
+            ThrowIfDropped(table);
+            throw new IOException(
+                $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of "
+                    + $"{table.Name} respond and are complete, so the backup might lack "
+                    + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
+            );
         }
     }
 }

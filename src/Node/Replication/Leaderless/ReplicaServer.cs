@@ -31,12 +31,12 @@ internal sealed partial class ReplicaServer(
     /// <summary>Serves a frame from another node.</summary>
     public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
     {
-        var (prefix, requests) = ReplicaFrames.DecodeRequests(body);
+        var (senderState, requests) = ReplicaFrames.DecodeRequests(body);
 
-        // The prefix has the sender's gossip state (the members and sweeps that it knows) and identity. FolderGuard
+        // A frame starts with its sender's gossip state (the members and sweeps that it knows) and identity. The guard
         // throws if they show that this folder must not serve, as one from before a recovery.
-        var sender = await services.Guard.ReceiveAsync(prefix).ConfigureAwait(false);
-        var responses = await ServeAsync(requests, TablesThatAbandoned(sender, prefix)).ConfigureAwait(false);
+        var sender = await services.Guard.ReceiveAsync(senderState).ConfigureAwait(false);
+        var responses = await ServeAsync(requests, TablesThatAbandoned(sender, senderState)).ConfigureAwait(false);
 
         // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
         // change may have scanned past these rows before they were written. The sender then learns of the change from
@@ -88,7 +88,7 @@ internal sealed partial class ReplicaServer(
     /// The tables that have continued without the sender's disk (<c>--accept-loss</c>), although its gossip state does
     /// not show that yet. Its rows must stay out of them, because they may have been deleted meanwhile.
     /// </summary>
-    private long[] TablesThatAbandoned(FrameSender? sender, ReadOnlyMemory<byte> prefix)
+    private long[] TablesThatAbandoned(FrameSender? sender, ReadOnlyMemory<byte> senderState)
     {
         // A release before 0.4.0 does not identify itself, so it can't be checked. Losses lists all abandoned disks.
         if (sender is null || services.Gossip.State.Losses.IsEmpty)
@@ -96,7 +96,7 @@ internal sealed partial class ReplicaServer(
             return [];
         }
 
-        return services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(prefix));
+        return services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(senderState));
     }
 
     /// <summary>
@@ -128,6 +128,7 @@ internal sealed partial class ReplicaServer(
             {
                 // These are served last, by RespondWithLayoutsAndDisk.
 #if CHAOS
+                // For a deliberate bug of the chaos tests, which keeps this response from before the sync.
                 responses[at] = request.Kind == ReplicaRequestKind.Layout ? services.Layouts.Respond(request) : default;
 #endif
                 continue;
@@ -154,32 +155,35 @@ internal sealed partial class ReplicaServer(
                 var merge = services.PrepareMerge(request);
                 merges.Add((at, merge));
                 writes.Add(merge.Write);
+                continue;
             }
-            else if (request.Kind == ReplicaRequestKind.Forget)
+
+            if (request.Kind == ReplicaRequestKind.Forget)
             {
-                // A sweep removes a tombstone, if its record still has the hash in the request's argument. The response
-                // is the same either way.
+                // A sweep removes a tombstone, unless the row has changed. The response is the same either way.
                 responses[at] = ReplicaResponse.Stored;
-                writes.Add(Forget(request.StorageKey, request.Argument));
+                writes.Add(Forget(request.StorageKey, hash: request.Argument));
+                continue;
             }
-            else if (responseBytes > MaxResponseBytes)
+
+            // The remaining kinds are queries, whose responses take up space in the frame.
+            if (responseBytes > MaxResponseBytes)
             {
                 responses[at] = ReplicaResponse.Reject(ReplicaRejection.FrameFull);
+                continue;
             }
-            else
-            {
-                // The completeness tells the sender whether this response counts for a read. Take it first: a refill
-                // could finish in between, and a row that was still missing would seem absent from a complete replica.
-                var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
-                var response =
-                    request.Kind == ReplicaRequestKind.Read
-                        ? Read(replica, request)
-                        : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
-                responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
 
-                // A response that did not fit counts too, so the later queries are rejected without being served.
-                responseBytes += response.Record.Length;
-            }
+            // The completeness tells the sender whether this response counts for a read. Take it first: a refill could
+            // finish in between, and a row that was still missing would seem absent from a complete replica.
+            var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
+            var response =
+                request.Kind == ReplicaRequestKind.Read
+                    ? Read(replica, request)
+                    : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
+            responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
+
+            // A response that did not fit counts too, so the later queries are rejected without being served.
+            responseBytes += response.Record.Length;
         }
 
         await services.Local.Open().ApplyAsync(writes).ConfigureAwait(false);
@@ -221,16 +225,21 @@ internal sealed partial class ReplicaServer(
             }
             else if (requests[at].Kind == ReplicaRequestKind.Disk)
             {
-                // The leader places partitions by this. The replica's origin is also the id of its disk, and the weight
-                // is its share of the partitions. A node without a zone forms its own, named after the node.
-                var options = services.Options;
-                responses[at] = new DiskReply(
-                    services.Local.Open().Origin,
-                    options.Weight,
-                    options.IsDiskLow(),
-                    options.Zone ?? options.Node
-                ).ToResponse();
+                responses[at] = DescribeDisk().ToResponse();
             }
         }
+    }
+
+    /// <summary>What the leader needs to know of this node to place partitions on it.</summary>
+    private DiskReply DescribeDisk()
+    {
+        // The replica's origin is also the id of its disk. A node without a zone forms its own, named after the node.
+        var options = services.Options;
+        return new DiskReply(
+            Id: services.Local.Open().Origin,
+            options.Weight,
+            options.IsDiskLow(),
+            options.Zone ?? options.Node
+        );
     }
 }

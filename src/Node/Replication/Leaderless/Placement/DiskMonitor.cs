@@ -99,7 +99,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         var found = new List<Obstacle>();
         lock (_gate)
         {
-            foreach (var (node, member) in _members.Where(one => Age(one.Value.PolledAt) < _staleAfter))
+            foreach (var (node, member) in _members.Where(entry => Age(entry.Value.PolledAt) < _staleAfter))
             {
                 if (member.HasFailed || IsOverdue(member))
                 {
@@ -136,21 +136,24 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         {
             if (Of(node) is { } reported)
             {
-                var before = HasRejoined(settings.Of(node), reported) ? new MemberPlacement() : settings.Of(node);
-                settings = settings.With(
-                    node,
-                    before with
-                    {
-                        Disk = reported.Id,
-                        Zone = before.Zone ?? reported.Zone,
-                        Weight = before.Weight ?? reported.Weight,
-                        IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
-                    }
-                );
+                settings = settings.With(node, Combine(node, settings.Of(node), reported, storesIsFull));
             }
         }
 
         return settings;
+    }
+
+    /// <summary>Combines a member's stored settings with its last reply.</summary>
+    private MemberPlacement Combine(string node, MemberPlacement stored, DiskReply reported, bool storesIsFull)
+    {
+        var before = HasRejoined(stored, reported) ? new MemberPlacement() : stored;
+        return before with
+        {
+            Disk = reported.Id,
+            Zone = before.Zone ?? reported.Zone,
+            Weight = before.Weight ?? reported.Weight,
+            IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
+        };
     }
 
     /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
@@ -192,27 +195,22 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     private TimeSpan Age(long timestamp) => services.Time.GetElapsedTime(timestamp);
 
+    /// <summary>Polls one member, and stores its reply or the failure.</summary>
+    /// <remarks>
+    /// A poll also collects layouts, because after a recovery a member may have a newer one than the log. Any request
+    /// that names a placed table makes the receiver return a newer layout of it, which <see cref="LayoutCache"/> keeps.
+    /// </remarks>
     private async Task PollAsync(string node, PollState member)
     {
         try
         {
-            // The request names a placed table, so that LayoutCache also asks for its layout: after a recovery, a
-            // member may have a newer one than the log. The tables take turns, so that all polls cost the same.
+            // The tables take turns, so that a poll costs the same however many there are.
             var tables = services.Tables.Placed;
-            var reply = await RequestDiskAsync(
-                    node,
-                    tables.Count == 0 ? [] : [tables[(int)(member.Polls++ % tables.Count)]]
-                )
-                .ConfigureAwait(false);
-
-            // A disk that is new or back is asked for all layouts, before it counts as responding. So is every disk
-            // while a recovery waits for its members.
-            if (
-                reply is { } disk
-                && tables.Count > 1
-                && (disk.Id != member.Reply?.Id || AwaitsMembersAfterRecovery(services.Layouts.Settings))
-            )
+            IReadOnlyList<Table> nextTable = tables.Count == 0 ? [] : [tables[(int)(member.Polls++ % tables.Count)]];
+            var reply = await RequestDiskAsync(node, nextTable).ConfigureAwait(false);
+            if (reply is not null && tables.Count > 1 && MayHaveNewerLayouts(member, reply))
             {
+                // Collect all layouts before the disk counts as responding.
                 reply = await RequestDiskAsync(node, tables).ConfigureAwait(false);
             }
 
@@ -228,6 +226,10 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
             // The node is stopping.
         }
     }
+
+    /// <summary>Whether the disk is new or back after a failed poll, or a recovery still awaits its members.</summary>
+    private bool MayHaveNewerLayouts(PollState member, DiskReply reply) =>
+        reply.Id != member.Reply?.Id || AwaitsMembersAfterRecovery(services.Layouts.Settings);
 
     /// <summary>Asks a member for its disk's state, and for the layouts of some tables; null if that fails.</summary>
     private async Task<DiskReply?> RequestDiskAsync(string node, IReadOnlyList<Table> tables)

@@ -35,12 +35,12 @@ internal sealed partial class HintedRowDelivery
         }
 
         var reached = 0ul;
-        foreach (var (at, node) in replicaSet.Nodes.Index().Where(one => one.Item != services.Options.Node))
+        foreach (var (ownerIndex, node) in replicaSet.Nodes.Index().Where(owner => owner.Item != services.Options.Node))
         {
             var response = await probes[node].WaitAsync(stop).ConfigureAwait(false);
-            if (response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at])
+            if (response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[ownerIndex])
             {
-                reached |= 1ul << at;
+                reached |= 1ul << ownerIndex;
             }
         }
 
@@ -61,7 +61,9 @@ internal sealed partial class HintedRowDelivery
     )
     {
         Invariant.Holds(replicaSet.LocalIndex < 0, "an owner never delivers its own partition as hinted rows");
-        var targets = Enumerable.Range(0, replicaSet.Nodes.Length).Where(at => (reached & (1ul << at)) != 0);
+        var targets = Enumerable
+            .Range(0, replicaSet.Nodes.Length)
+            .Where(ownerIndex => (reached & (1ul << ownerIndex)) != 0);
         var reachesAll = reached == ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
         var remaining = StorageKeyRange.Of(partition);
         while (!remaining.IsEmpty && services.ReplicasOf(partition).Version == replicaSet.Version)
@@ -71,7 +73,7 @@ internal sealed partial class HintedRowDelivery
             var generation = services.Gossip.State.Generation;
             var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
-                    targets.Select(at => SendRowsAsync(replicaSet, at, page.Rows, generation, stop))
+                    targets.Select(ownerIndex => SendRowsAsync(replicaSet, ownerIndex, page.Rows, generation, stop))
                 )
                 .ConfigureAwait(false);
             if (delivered.Contains(false))
@@ -92,13 +94,10 @@ internal sealed partial class HintedRowDelivery
         return true;
     }
 
-    /// <summary>
-    /// Sends the owner with the index <paramref name="at"/> those of the rows that it lacks, and returns whether it now
-    /// has them all.
-    /// </summary>
+    /// <summary>Sends one owner those of the rows that it lacks, and returns whether it now has them all.</summary>
     private async Task<bool> SendRowsAsync(
         ReplicaSet replicaSet,
-        int at,
+        int ownerIndex,
         IReadOnlyList<StoredReplicaRow> rows,
         long generation,
         CancellationToken stop
@@ -117,9 +116,12 @@ internal sealed partial class HintedRowDelivery
         // owner responds with Same if its own matches. Its other records are not needed. Null means a failed request.
         var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, known: row.Record));
         var remote = await services
-            .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
+            .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
-        if (remote is null || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(at, response)))
+        if (
+            remote is null
+            || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(ownerIndex, response))
+        )
         {
             return false;
         }
@@ -134,9 +136,12 @@ internal sealed partial class HintedRowDelivery
 
         var writes = rows.Where((_, number) => remote[number].Kind != ReplicaResponseKind.Same)
             .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
-        var stored = await services.Peers.RequestAllAsync(replicaSet.Nodes[at], writes, stop).ConfigureAwait(false);
+        var stored = await services
+            .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop)
+            .ConfigureAwait(false);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
-        return stored is not null && Array.TrueForAll(stored, response => replicaSet.IsFromExpectedDisk(at, response));
+        return stored is not null
+            && Array.TrueForAll(stored, response => replicaSet.IsFromExpectedDisk(ownerIndex, response));
     }
 
     /// <summary>
@@ -155,9 +160,9 @@ internal sealed partial class HintedRowDelivery
         // crash it would serve the partition again, without the rows.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
-        // This stores two things. One is a new origin (writer id) for the partition, because a stamp claims that its
-        // origin has all its earlier writes of the row. The other is the generation: TombstoneSweep keeps a partition's
-        // tombstones if any member had hinted rows of it recently, because those could bring deleted rows back.
+        // Record the removal before it happens, for two reasons. This node gets a new origin (writer id) in the
+        // partition, because a stamp of the old one would claim to include its earlier writes, which are being removed.
+        // And the generation tells sweeps how recently it had hinted rows, which could bring deleted rows back.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
         await replica
             .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])

@@ -33,6 +33,10 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// <summary>Whether a pass may find hinted rows. It must not be read while one is running.</summary>
     public bool IsDue => Inputs != _emptyWith;
 
+    /// <summary>
+    /// Everything that can give this node hinted rows: a change of the tables, layouts or members, or a write to any
+    /// placed table. While these stay the same, a pass that found no such rows need not be repeated.
+    /// </summary>
     private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().PlacedWriteCount);
 
     /// <summary>
@@ -71,6 +75,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
                 _tables[table.Created] = state = new TableState();
             }
 
+            // Skip a table that had no hinted rows, and has neither other owners nor new writes since.
             var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCountOf(table.Created));
             if (tableInputs != state.EmptyWith)
             {
@@ -124,32 +129,52 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
                 continue;
             }
 
-            var reached = await ProbeOwnersAsync(replicaSet, probes, stop).ConfigureAwait(false);
-            var allOwners = ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
-            var reachedAll = reached == allOwners;
-
-            // This is only the plan. Its timestamp is set below, if it is carried out.
-            var delivery = new Delivery(replicaSet.Version, reached, writeCount, At: 0);
-
-            // Whether the reached owners now have all rows. If those are all owners, the rows are also removed here.
-            var isDelivered = false;
-            if (IsDeliveryDue(state, partition, delivery))
-            {
-                isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
-            }
-
-            // After a partial delivery the rows stay here. Remember it, so that each pass does not repeat it.
-            if (isDelivered && !reachedAll)
-            {
-                state.PartialDeliveries[partition] = delivery with { At = services.Time.GetTimestamp() };
-            }
-
-            // A delivery to all owners keeps the rows that have changed meanwhile, so look again.
-            var areRowsRemoved = isDelivered && reachedAll && !replica.HasRows(partition);
-            remaining += areRowsRemoved ? 0 : 1;
+            var isEmptied = await DeliverIfDueAsync(replica, state, partition, replicaSet, writeCount, probes, stop)
+                .ConfigureAwait(false);
+            remaining += isEmptied ? 0 : 1;
         }
 
         return (remaining, IsBlocked: false);
+    }
+
+    /// <summary>Sends a partition's hinted rows to the owners that respond, unless that would repeat itself.</summary>
+    /// <returns>Whether all owners have the rows, and none is left on this node.</returns>
+    private async Task<bool> DeliverIfDueAsync(
+        LocalReplica replica,
+        TableState state,
+        long partition,
+        ReplicaSet replicaSet,
+        long writeCount,
+        Dictionary<string, Task<ReplicaResponse?>> probes,
+        CancellationToken stop
+    )
+    {
+        var reached = await ProbeOwnersAsync(replicaSet, probes, stop).ConfigureAwait(false);
+        var delivery = new Delivery(replicaSet.Version, reached, writeCount);
+        if (!IsDeliveryDue(state, partition, delivery))
+        {
+            return false;
+        }
+
+        var isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
+        if (!isDelivered)
+        {
+            return false;
+        }
+
+        var allOwners = ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
+        if (reached != allOwners)
+        {
+            // After a partial delivery the rows stay here. Remember it, so that each pass does not repeat it.
+            state.PartialDeliveries[partition] = delivery with
+            {
+                EndedAt = services.Time.GetTimestamp(),
+            };
+            return false;
+        }
+
+        // A delivery to all owners removes the rows, except those that have changed meanwhile.
+        return !replica.HasRows(partition);
     }
 
     /// <summary>Whether this node may have hinted rows of a partition.</summary>
@@ -180,15 +205,16 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
         var hasOtherTargets = last.SetVersion != planned.SetVersion || last.Reached != planned.Reached;
         var hasNewRows = last.WriteCount != planned.WriteCount;
-        return hasOtherTargets || (hasNewRows && services.Time.GetElapsedTime(last.At) >= _retryDelay);
+        return hasOtherTargets || (hasNewRows && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay);
     }
 
     /// <summary>
     /// One delivery of a partition: the version of its replica set, the mask of the owners that were reached, its write
-    /// counter, and the timestamp.
+    /// counter, and the timestamp of its end, once it has been carried out.
     /// </summary>
-    private readonly record struct Delivery(long SetVersion, ulong Reached, long WriteCount, long At);
+    private readonly record struct Delivery(long SetVersion, ulong Reached, long WriteCount, long EndedAt = 0);
 
+    /// <summary>What the earlier passes have found in one table, so that the next can skip work.</summary>
     private sealed class TableState
     {
         /// <summary>The table's layout and write counter in the last pass, if that left no hinted rows.</summary>

@@ -13,8 +13,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// partition has nothing from "b" to "x", so the following pages skip that range there. All keys here are storage keys,
 /// which start with their partition's id. A range includes its <c>From</c>, and excludes its <c>To</c>.
 /// </remarks>
-/// <param name="writesIn">A count that rises with each write of a partition, before the write is acknowledged.</param>
-internal sealed class KeyGaps(Func<long, long> writesIn)
+/// <param name="writeCountOf">A count that rises with each write of a partition, before it is acknowledged.</param>
+internal sealed class KeyGaps(Func<long, long> writeCountOf)
 {
     /// <summary>
     /// The number of gaps that are cached for a partition, so that this many range reads can be at different keys of
@@ -42,7 +42,9 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) =>
         new ReadView(
             this,
-            ranges.Select(range => StorageKeys.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn)
+            ranges
+                .Select(range => StorageKeys.PartitionOf(range.From))
+                .ToDictionary(partition => partition, writeCountOf)
         );
 
     /// <summary>Empties the cache.</summary>
@@ -71,14 +73,14 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         var partition = StorageKeys.PartitionOf(from);
         lock (_gate)
         {
-            if (!_partitions.TryGetValue(partition, out var known) || known.Writes != writesIn(partition))
+            if (!_partitions.TryGetValue(partition, out var cached) || cached.Writes != writeCountOf(partition))
             {
                 return null;
             }
 
             // A descending scan starts at "to", and an ascending one at "from". With the gap from "b" to "x", an
             // ascending scan of ["c", "z") becomes ["x", "z"), and a descending one of ["a", "m") becomes ["a", "b").
-            foreach (var gap in known.Gaps)
+            foreach (var gap in cached.Gaps)
             {
                 if (descending && Touches(gap, to))
                 {
@@ -104,7 +106,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         var partition = StorageKeys.PartitionOf(from);
         lock (_gate)
         {
-            var wasWrittenSince = writes != writesIn(partition);
+            var wasWrittenSince = writes != writeCountOf(partition);
             var isEmptyRange = Compare(from, to) >= 0;
             if (wasWrittenSince || isEmptyRange)
             {
@@ -117,21 +119,21 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
             }
 
             // Start a new list if the partition has none (Gaps is null), or one from before its last write.
-            if (!_partitions.TryGetValue(partition, out var known) || known.Writes != writes)
+            if (!_partitions.TryGetValue(partition, out var cached) || cached.Writes != writes)
             {
-                _bytes -= known.Gaps?.Sum(SizeOf) ?? 0;
-                known = (writes, []);
-                _partitions[partition] = known;
+                _bytes -= cached.Gaps?.Sum(SizeOf) ?? 0;
+                cached = (writes, []);
+                _partitions[partition] = cached;
             }
 
             // The newest gap is the first, so this evicts the oldest.
-            if (known.Gaps.Count == MaxPerPartition)
+            if (cached.Gaps.Count == MaxPerPartition)
             {
-                _bytes -= SizeOf(known.Gaps[^1]);
-                known.Gaps.RemoveAt(MaxPerPartition - 1);
+                _bytes -= SizeOf(cached.Gaps[^1]);
+                cached.Gaps.RemoveAt(MaxPerPartition - 1);
             }
 
-            known.Gaps.Insert(0, (from, to));
+            cached.Gaps.Insert(0, (from, to));
             _bytes += SizeOf((from, to));
         }
     }

@@ -34,6 +34,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// the settings or a table.
     /// </summary>
     private long _rowsVersion = NotRead;
+
+    /// <summary>The value of <see cref="Version"/>, which counts the changes of this cache, not of the log.</summary>
     private long _version;
 
     /// <summary>The revision of the newest layout that was read from the log. Older ones are not read again.</summary>
@@ -69,13 +71,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         // A partition's id combines its table's id and its number in that table.
         var cached = Find(StorageKeys.TableOf(partition));
-        var at = StorageKeys.NumberOf(partition);
-        if (cached is null || at >= cached.ReplicaSets.Length)
+        var number = StorageKeys.NumberOf(partition);
+        if (cached is null || number >= cached.ReplicaSets.Length)
         {
             return _emptySet;
         }
 
-        return cached.ReplicaSets[at] ??= cached.Layout.Partitions[at].ToReplicaSet(LocalDisk);
+        return cached.ReplicaSets[number] ??= cached.Layout.Partitions[number].ToReplicaSet(LocalDisk);
     }
 
     /// <summary>

@@ -41,8 +41,7 @@ internal sealed class LeavingGate(
             return null;
         }
 
-        // The other members with their disks and weights. Update writes nothing: it returns the settings from the log
-        // together with what the members have reported since.
+        // The other members, with the disks and weights that they have last reported.
         var settings = disks.Update(services.Layouts.Settings);
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
@@ -58,7 +57,16 @@ internal sealed class LeavingGate(
             );
         }
 
-        // The reason to report if the caller times out at the next step.
+        return await HandOffAsync(node, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Marks a live member as leaving, and waits briefly until it has no rows left. Returns null then, and otherwise
+    /// what the removal is still waiting for.
+    /// </summary>
+    private async Task<RemovalWait?> HandOffAsync(string node, CancellationToken cancellation)
+    {
+        // Before each step, this gets the reason to report if the caller times out during it.
         var why = $"{node} does not respond";
         try
         {
@@ -156,11 +164,18 @@ internal sealed class LeavingGate(
         }
 
         var tables = services.Tables.Placed;
+        return DescribeOwnedPartitions(node, tables, settings)
+            ?? await DescribeHintedRowsAsync(node, tables, stop).ConfigureAwait(false);
+    }
+
+    /// <summary>Describes the first table of which a member still owns partitions; null if there is none.</summary>
+    private string? DescribeOwnedPartitions(string node, IReadOnlyList<Table> tables, PlacementSettings settings)
+    {
         foreach (var table in tables)
         {
             // Next has the owners after a partition's move.
             var layout = services.Layouts.Of(table.Created);
-            var owned = layout?.Partitions.Count(one => Has(one.Owners, node) || Has(one.Next, node)) ?? 0;
+            var owned = layout?.Partitions.Count(part => Has(part.Owners, node) || Has(part.Next, node)) ?? 0;
             if (owned > 0)
             {
                 // Moves wait for an operator who has paused them, and also after a recovery or a restore.
@@ -172,7 +187,19 @@ internal sealed class LeavingGate(
             }
         }
 
-        // It owns no partition any more, but may have hinted rows, which it has yet to deliver to their owners.
+        return null;
+    }
+
+    /// <summary>
+    /// Describes the first table of which a member may have rows that it has yet to deliver to their owners; null if
+    /// there is none.
+    /// </summary>
+    private async Task<string?> DescribeHintedRowsAsync(
+        string node,
+        IReadOnlyList<Table> tables,
+        CancellationToken stop
+    )
+    {
         foreach (var chunk in tables.Chunk(TablesAtOnce))
         {
             var mayHaveRows = await Task.WhenAll(chunk.Select(table => MayHaveHintedRowsAsync(node, table, stop)))

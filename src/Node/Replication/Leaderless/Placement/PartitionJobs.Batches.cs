@@ -3,9 +3,16 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Fills the small partitions of a table together, with one fence and a few pages for each source, instead of several
-/// requests and a sync for each partition. The steps and their order are those of <see cref="FillAsync"/>, which then
-/// takes each partition that the batch has not filled.
+/// Fills small partitions in batches. To fill a partition that is moving to this node means to fetch its rows from the
+/// current owners (its sources), by comparing it with each of them. One by one, that costs several requests and a sync
+/// for each partition, even an empty one. So the fills of a table that arrive together form a batch, which:
+/// <list type="number">
+/// <item>waits for one of the <c>_permits</c> that limit the concurrent jobs, and meanwhile accepts more fills;</item>
+/// <item>stores the table's layout, and leaves out the moves that have ended meanwhile;</item>
+/// <item>for each source, sends one fence (the layout with the moves), and compares many partitions per page.</item>
+/// </list>
+/// Each fill's job in PartitionJobs.cs waits for its batch. If that has not filled its partition, as when it is too
+/// large, the job then does so alone.
 /// </content>
 internal sealed partial class PartitionJobs
 {
@@ -19,6 +26,8 @@ internal sealed partial class PartitionJobs
     private FillBatch AddToBatch(Fill fill)
     {
         var table = StorageKeys.TableOf(fill.Partition);
+
+        // A batch that has ended is still listed if it never got its permit, because the node is stopping.
         if (!_openBatches.TryGetValue(table, out var batch) || batch.Work.IsCompleted)
         {
             _openBatches[table] = batch = new FillBatch();
@@ -29,6 +38,7 @@ internal sealed partial class PartitionJobs
         return batch;
     }
 
+    /// <summary>Waits for a permit, closes the batch to further fills, and runs it.</summary>
     private async Task RunBatchAsync(long table, FillBatch batch)
     {
         try
@@ -58,25 +68,36 @@ internal sealed partial class PartitionJobs
     private async Task FillSmallAsync(long table, FillBatch batch)
     {
         await services.Layouts.PersistAsync(table).ConfigureAwait(false);
+
+        // A comparison of several partitions needs them in ascending order, and each only once.
         var moves = batch
             .Fills.Select(fill => new Move(fill, services.ReplicasOf(fill.Partition)))
             .Where(move => IsStillMovingHere(move.ReplicaSet, move.Fill.Ticket))
             .OrderBy(move => move.Fill.Partition)
             .DistinctBy(move => move.Fill.Partition)
             .ToList();
-        foreach (var source in moves.SelectMany(move => move.Sources).Distinct().ToList())
+
+        // A move drops out of the list as soon as it is unfinished with one source. Those that remain are filled.
+        var sources = moves.SelectMany(move => move.Sources).Distinct().ToList();
+        foreach (var source in sources)
         {
-            var withSource = moves.FindAll(move => move.Sources.Contains(source));
-            var finished =
-                withSource.Count == 0 ? 0 : await CompareSmallAsync(table, source, withSource).ConfigureAwait(false);
-            var unfinished = withSource.Skip(finished).Select(move => move.Fill.Partition).ToHashSet();
+            var fromSource = moves.FindAll(move => move.Sources.Contains(source));
+            if (fromSource.Count == 0)
+            {
+                // All of its moves have dropped out already.
+                continue;
+            }
+
+            var finishedCount = await CompareSmallAsync(table, source, fromSource).ConfigureAwait(false);
+            var unfinished = fromSource.Skip(finishedCount).Select(move => move.Fill.Partition).ToHashSet();
             moves.RemoveAll(move => unfinished.Contains(move.Fill.Partition));
         }
 
         batch.Filled.UnionWith(moves.Select(move => (move.Fill.Partition, move.Fill.Ticket)));
     }
 
-    /// <summary>Fences a source, and compares partitions with it. Returns how many of the first are finished.</summary>
+    /// <summary>Fences a source, and compares the moves' partitions with it, in the order of the list.</summary>
+    /// <returns>How many moves, from the start of the list, are finished with this source.</returns>
     private async Task<int> CompareSmallAsync(long table, Disk source, List<Move> moves)
     {
         var stop = _stopping.Token;
@@ -84,6 +105,7 @@ internal sealed partial class PartitionJobs
         var responses = await services.Peers.RequestAllAsync(source.Node, [fence], stop).ConfigureAwait(false);
         if (responses is not [var fenced] || fenced.Disk != source.Id)
         {
+            // The source does not respond, or has lost the disk that the layout names.
             return 0;
         }
 
@@ -94,6 +116,7 @@ internal sealed partial class PartitionJobs
             var (count, _) = await comparison.RunSmallAsync(remaining, stop).ConfigureAwait(false);
             if (count == 0)
             {
+                // The next partition is too large for one page, or the comparison had to stop.
                 break;
             }
 
@@ -103,7 +126,10 @@ internal sealed partial class PartitionJobs
         return moves.Count - remaining.Count;
     }
 
-    /// <summary>A requested fill; see <see cref="Request"/>.</summary>
+    /// <summary>A fill that the leader has requested.</summary>
+    /// <param name="Partition">The partition's id.</param>
+    /// <param name="Ticket">Identifies the move: the version of the layout in which it started.</param>
+    /// <param name="SourceMask">The sources, as a bit mask over their indexes in the replica set.</param>
     private sealed record Fill(long Partition, long Ticket, ulong SourceMask);
 
     /// <summary>A fill, with its partition's owners.</summary>
@@ -119,6 +145,7 @@ internal sealed partial class PartitionJobs
         ];
     }
 
+    /// <summary>The fills of one table that run together, and the task that runs them.</summary>
     private sealed class FillBatch
     {
         public List<Fill> Fills { get; } = [];

@@ -74,13 +74,14 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         lock (_gate)
         {
             var job = _jobs.GetValueOrDefault((kind, partition));
-            if (job?.Ticket == ticket && job is { Work.IsCompleted: true, Result: { } done })
+            var isSameJob = job?.Ticket == ticket;
+            if (isSameJob && job is { Work.IsCompleted: true, Result: { } done })
             {
                 return ResponseOf(done);
             }
 
-            // A new ticket starts a job. One with this ticket is still running, or has failed, since it has no result.
-            var isDue = job?.Ticket != ticket || IsRetryDue(job);
+            // A new ticket starts a job. The same job has no result here, so it is still running, or has failed.
+            var isDue = !isSameJob || IsRetryDue(job!);
             if (isDue && !_stopping.IsCancellationRequested)
             {
                 Start(kind, partition, ticket, sources);
@@ -118,6 +119,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
                 ]
         );
 
+    /// <summary>Whether a job without a result has failed, and was started long enough ago.</summary>
     private bool IsRetryDue(Job job) =>
         job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay;
 
@@ -126,13 +128,15 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     {
         var job = new Job(ticket, services.Time.GetTimestamp());
         _jobs[(kind, partition)] = job;
+
+        // A fill first joins a batch, which fetches many small partitions together. A repair has none.
         var batch = kind == ReplicaRequestKind.Fill ? AddToBatch(new Fill(partition, ticket, sources)) : null;
         job.Work = BackgroundTasks.QueueJobAsync(
             "partition transfer",
             async () => job.Result = await RunAsync(kind, partition, ticket, sources, batch).ConfigureAwait(false)
         );
 
-        // Only when the list is about to grow, so that starting thousands of jobs takes linear time.
+        // Remove the ended jobs only when the list is about to grow, so that starting thousands takes linear time.
         if (_running.Count == _running.Capacity)
         {
             _running.RemoveAll(task => task.IsCompleted);
@@ -141,7 +145,10 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         _running.Add(job.Work);
     }
 
-    /// <summary>Runs a job, unless its batch does it; null if the job has failed, or the node is stopping.</summary>
+    /// <summary>
+    /// Runs a job; null if it has failed, or the node is stopping. A fill first waits for its batch, and runs alone
+    /// only if that has not fetched its partition.
+    /// </summary>
     private async Task<ComparisonResult?> RunAsync(
         ReplicaRequestKind kind,
         long partition,
@@ -203,8 +210,9 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     }
 
     /// <summary>
-    /// A replica set has the version of the last layout that changed its partition. That must still be the one which
-    /// started the move, and it must name this node, whose index is otherwise -1.
+    /// Whether the move that started in <paramref name="layoutVersion"/> is still running, and includes this node. A
+    /// replica set has the version of the last layout that changed its partition. Its local index is -1 if it does not
+    /// include this node.
     /// </summary>
     private static bool IsStillMovingHere(ReplicaSet replicaSet, long layoutVersion) =>
         replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;

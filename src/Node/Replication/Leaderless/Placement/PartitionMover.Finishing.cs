@@ -31,27 +31,38 @@ internal sealed partial class PartitionMover
     )
     {
         // The lists below hold the numbers of partitions.
-        var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
-        var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
-        LimitMovesToLowDisks(cancelled.Select(at => layouts[at]), members);
+        var moving = Enumerable.Range(0, layouts.Length).Where(number => layouts[number].IsMoving).ToList();
+        var cancelled = moving.FindAll(number => CannotFinish(layouts[number], members));
+        LimitMovesToLowDisks(cancelled.Select(number => layouts[number]), members);
 
-        // Fetchers are the disks that need a partition's rows, usually its new owners. Each gets one batch of requests
-        // for all its partitions. A partition is filled once none of its fetchers reports it as unfilled.
-        var fills = moving
-            .Except(cancelled)
-            .SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
-        var unfilled = await Task.WhenAll(
-                fills
-                    .GroupBy(fill => fill.Disk, fill => fill.At)
-                    .Select(fill => FillAsync(table, fill.Key, [.. fill], layouts, members, stop))
-            )
-            .ConfigureAwait(false);
-        var filled = moving.Except(cancelled).Except(unfilled.SelectMany(numbers => numbers)).ToList();
+        var running = moving.Except(cancelled).ToList();
+        var filled = await PollFillsAsync(table, running, layouts, members, stop).ConfigureAwait(false);
 
         // A cancelled move keeps the current owners, and a completed one switches to the next.
-        cancelled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Owners, Next: []));
-        filled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Next, Next: []));
+        cancelled.ForEach(number => layouts[number] = new PartitionLayout(version, layouts[number].Owners, Next: []));
+        filled.ForEach(number => layouts[number] = new PartitionLayout(version, layouts[number].Next, Next: []));
         return cancelled.Count + filled.Count;
+    }
+
+    /// <summary>
+    /// Starts or polls the fills of some moving partitions, and returns the numbers of those that all their fetchers
+    /// now have. A partition's fetchers are the disks that need its rows, usually its new owners.
+    /// </summary>
+    private async Task<List<int>> PollFillsAsync(
+        Table table,
+        List<int> numbers,
+        PartitionLayout[] layouts,
+        MemberStates members,
+        CancellationToken stop
+    )
+    {
+        // Each fetcher gets one batch of requests for all its partitions.
+        var numbersByFetcher = numbers
+            .SelectMany(number => layouts[number].Fetchers.Select(disk => (Disk: disk, Number: number)))
+            .GroupBy(fill => fill.Disk, fill => fill.Number);
+        var polls = numbersByFetcher.Select(fills => FillAsync(table, fills.Key, [.. fills], layouts, members, stop));
+        var unfilledByFetcher = await Task.WhenAll(polls).ConfigureAwait(false);
+        return [.. numbers.Except(unfilledByFetcher.SelectMany(unfilled => unfilled))];
     }
 
     /// <summary>

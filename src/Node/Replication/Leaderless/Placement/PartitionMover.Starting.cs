@@ -37,19 +37,18 @@ internal sealed partial class PartitionMover
 
         // If a full batch of moves has ended in one commit, the partitions are small, and the commits take most of the
         // time. So the next batch is larger.
-        var completed = current.Partitions.Zip(layouts).Count(pair => pair.Second.Owners == pair.First.Next);
-        var areSmall = pendingMoves.Count == 0 && completed >= MoveLimits.Maximum;
+        var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(current, layouts) >= MoveLimits.Maximum;
 
         // The numbers of the partitions to move. Those with the fewest surviving disks come first.
         var misplaced = Enumerable
             .Range(0, layouts.Length)
-            .Where(at => !WasMoving(at) && !HasPlannedOwners(at))
-            .OrderBy(at => ExistingDisks(layouts[at].Owners, members.Candidates).Count)
+            .Where(number => !WasMoving(number) && !HasPlannedOwners(number))
+            .OrderBy(number => ExistingDisks(layouts[number].Owners, members.Candidates).Count)
             .ToList();
         var started = 0;
-        foreach (var at in misplaced.Where(HasCompletePlan))
+        foreach (var number in misplaced.Where(HasCompletePlan))
         {
-            var move = new PartitionLayout(version, layouts[at].Owners, Next: plan[at]);
+            var move = new PartitionLayout(version, layouts[number].Owners, Next: plan[number]);
             if (!CanStart(move, members, pendingMoves, areSmall))
             {
                 continue;
@@ -60,12 +59,12 @@ internal sealed partial class PartitionMover
                 pendingMoves[fetcher] = pendingMoves.GetValueOrDefault(fetcher) + 1;
             }
 
-            layouts[at] = move;
+            layouts[number] = move;
             started++;
 #if CHAOS
             // A deliberate bug, which the chaos tests must detect: the owners switch at once, without a move.
-            layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
-                ? new(version, plan[at], [])
+            layouts[number] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
+                ? new(version, plan[number], [])
                 : move;
 #endif
         }
@@ -73,14 +72,18 @@ internal sealed partial class PartitionMover
         return started;
 
         // This uses the committed layout. If a move has only just ended, that must be committed before the next starts.
-        bool WasMoving(int at) => current.Partitions[at].IsMoving;
+        bool WasMoving(int number) => current.Partitions[number].IsMoving;
 
-        bool HasPlannedOwners(int at) => plan[at].ToHashSet().SetEquals(layouts[at].Owners);
+        bool HasPlannedOwners(int number) => plan[number].ToHashSet().SetEquals(layouts[number].Owners);
 
         // A partition waits while the planner has found too few owners for it. Replicas is the number that each should
         // get: the table's n, or less if too few members are to own any partitions.
-        bool HasCompletePlan(int at) => plan[at].Length == planner.Replicas && planner.Replicas > 0;
+        bool HasCompletePlan(int number) => plan[number].Length == planner.Replicas && planner.Replicas > 0;
     }
+
+    /// <summary>Counts the partitions whose next owners in the committed layout have become their owners.</summary>
+    private static int CountCompletedMoves(TableLayout committed, PartitionLayout[] layouts) =>
+        committed.Partitions.Where((before, number) => layouts[number].Owners == before.Next).Count();
 
     /// <summary>
     /// Whether a move may start now. It must not be one that would be cancelled at once (<see cref="CannotFinish"/>).
@@ -92,12 +95,19 @@ internal sealed partial class PartitionMover
         MemberStates members,
         Dictionary<Disk, int> pendingMoves,
         bool areSmall
-    ) =>
-        move.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move, members, areSmall))
-        && !CannotFinish(move, members)
-        && ExistingDisks(move.Owners, members.Candidates)
-            .Concat(move.Fetchers)
-            .All(disk => members.Of(disk).IsResponding);
+    )
+    {
+        var areFetchersBelowLimit = move.Fetchers.All(disk =>
+            pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move, members, areSmall)
+        );
+        if (!areFetchersBelowLimit || CannotFinish(move, members))
+        {
+            return false;
+        }
+
+        var survivingOwners = ExistingDisks(move.Owners, members.Candidates);
+        return survivingOwners.Concat(move.Fetchers).All(disk => members.Of(disk).IsResponding);
+    }
 
     /// <summary>
     /// How many moves may be pending for a fetcher. The limit is lowered for a disk that earlier moves have made low on

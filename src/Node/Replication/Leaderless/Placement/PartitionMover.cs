@@ -15,6 +15,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A layout says which disks own each partition of a table. This file has the loop that commits layouts.
 /// PartitionMover.Starting.cs chooses the moves to start, and PartitionMover.Finishing.cs drives, completes and cancels
 /// them. For example, a partition's layout goes from {A, B, C} to "{A, B, C}, next {A, B, D}", and then to {A, B, D}.
+/// The loop runs in rounds. A round skips the tables that are at rest: no move is running, and none can start.
 /// </remarks>
 /// <param name="services">
 /// The shared services. <c>Layouts</c> caches the newest layouts, and <c>Layouts.Rows</c> reads and writes those in
@@ -59,53 +60,46 @@ internal sealed partial class PartitionMover(
     /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        while (services.Layouts.Rows.IsLeader && await AdvanceAllAsync(stop).ConfigureAwait(false) is > 0 and var busy)
+        while (services.Layouts.Rows.IsLeader)
         {
+            var busyTables = await RunRoundAsync(stop).ConfigureAwait(false);
+            if (busyTables == 0)
+            {
+                return;
+            }
+
             // A round polls every pending move, so rounds over many tables are further apart.
-            var pause = _pause * Math.Ceiling((double)busy / TablesAtOnce);
+            var pause = _pause * Math.Ceiling((double)busyTables / TablesAtOnce);
             await Task.Delay(pause < _betweenCommits ? pause : _betweenCommits, services.Time, stop)
                 .ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// Records the members' current disks in the log, and advances the moves of all tables once. Returns how many
-    /// tables to check again soon.
-    /// </summary>
-    private async Task<int> AdvanceAllAsync(CancellationToken stop)
+    /// <summary>Advances the moves of all tables once, and returns how many tables to check again soon.</summary>
+    private async Task<int> RunRoundAsync(CancellationToken stop)
     {
-        var rows = services.Layouts.Rows;
-        if (services.Tables.Placed.Count > 0)
+        if (services.Tables.Placed.Count > 0 && !await RecordDisksAsync(stop).ConfigureAwait(false))
         {
-            await PollMembersAsync(stop).ConfigureAwait(false);
-
-            // Update returns the settings with what the members have reported. ChangeSettingsAsync commits that.
-            var proposal = await rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
-
-            // A null proposal means that the log already has these disks. The plans are made from the recorded ones, so
-            // after a failure nothing moves. ReplicaMaintenance starts this loop again soon.
-            var isRecorded = proposal is null or Proposal.Done;
-            if (!isRecorded)
-            {
-                return 0;
-            }
+            // Plans are made from the recorded disks, so nothing may move. ReplicaMaintenance starts the loop again.
+            return 0;
         }
 
         var inputs = services.ReadJobInputs();
         var members = new MemberStates(services.Layouts.Settings, disks);
-        if (_allAtRestWith is { } last && last.Inputs == inputs && last.Members.IsSameAs(members))
+        var isStillAtRest = _allAtRestWith is { } last && last.Inputs == inputs && last.Members.IsSameAs(members);
+        if (isStillAtRest)
         {
             return 0;
         }
 
         var tables = services.Tables.Placed.ToDictionary(table => table.Created);
         var pending = new List<(Table Table, LayoutRow Row)>();
-        var layoutRows = rows.ReadLayouts();
+        var layoutRows = services.Layouts.Rows.ReadLayouts();
         foreach (var row in layoutRows)
         {
             if (row.Table == DroppedTable)
             {
-                await rows.RemoveAsync(row, stop).ConfigureAwait(false);
+                await services.Layouts.Rows.RemoveAsync(row, stop).ConfigureAwait(false);
             }
             else if (tables.TryGetValue(row.Table, out var table) && !IsAtRest(table, members))
             {
@@ -113,26 +107,47 @@ internal sealed partial class PartitionMover(
             }
         }
 
-        foreach (var gone in _idlePlans.Keys.Union(_committedAt.Keys).Where(table => !tables.ContainsKey(table)))
+        ForgetTablesExcept(tables);
+        var busyTables = await AdvanceTablesAsync(pending, stop).ConfigureAwait(false);
+        var areAllAtRest = pending.Count == 0 && !layoutRows.Exists(row => row.Table == DroppedTable);
+        _allAtRestWith = areAllAtRest ? (inputs, members) : null;
+        return busyTables;
+    }
+
+    /// <summary>Polls the members, and records their current disks in the log; false if that commit fails.</summary>
+    private async Task<bool> RecordDisksAsync(CancellationToken stop)
+    {
+        await PollMembersAsync(stop).ConfigureAwait(false);
+        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
+
+        // A null proposal means that the log already has these disks.
+        return proposal is null or Proposal.Done;
+    }
+
+    private void ForgetTablesExcept(Dictionary<long, Table> existing)
+    {
+        foreach (var gone in _idlePlans.Keys.Union(_committedAt.Keys).Where(table => !existing.ContainsKey(table)))
         {
             _idlePlans.TryRemove(gone, out _);
             _committedAt.TryRemove(gone, out _);
         }
+    }
 
-        var busy = 0;
-        foreach (var chunk in pending.Chunk(TablesAtOnce))
+    /// <summary>Advances tables, several at a time, and returns how many to check again soon.</summary>
+    private async Task<int> AdvanceTablesAsync(List<(Table Table, LayoutRow Row)> tables, CancellationToken stop)
+    {
+        var busyTables = 0;
+        foreach (var chunk in tables.Chunk(TablesAtOnce))
         {
-            var results = await Task.WhenAll(chunk.Select(one => AdvanceAsync(one.Table, one.Row, stop)))
+            var results = await Task.WhenAll(chunk.Select(entry => AdvanceAsync(entry.Table, entry.Row, stop)))
                 .ConfigureAwait(false);
-            busy += results.Count(isBusy => isBusy);
+            busyTables += results.Count(isBusy => isBusy);
 
             // Keep polling during a long round, or the members would seem silent, and their moves be cancelled.
             await PollMembersAsync(stop).ConfigureAwait(false);
         }
 
-        var areAllAtRest = pending.Count == 0 && !layoutRows.Exists(row => row.Table == DroppedTable);
-        _allAtRestWith = areAllAtRest ? (inputs, members) : null;
-        return busy;
+        return busyTables;
     }
 
     /// <summary>Polls the members if that is due. It waits only briefly: a slow one's response counts later.</summary>
@@ -145,11 +160,11 @@ internal sealed partial class PartitionMover(
     /// <summary>Whether none of a table's partitions is moving, and no move can start.</summary>
     private bool IsAtRest(Table table, MemberStates members) =>
         services.Layouts.Of(table.Created) is { } layout
-        && IsIdle(table, layout, members)
+        && HasNothingToStart(table, layout, members)
         && !layout.Partitions.Any(partition => partition.IsMoving);
 
     /// <summary>Whether a round with the same layout, definition and members has found no move to start.</summary>
-    private bool IsIdle(Table table, TableLayout current, MemberStates members) =>
+    private bool HasNothingToStart(Table table, TableLayout current, MemberStates members) =>
         _idlePlans.TryGetValue(table.Created, out var last)
         && (last.Version, last.Definition) == (current.Version, table.Revision)
         && last.Members.IsSameAs(members);
@@ -158,7 +173,7 @@ internal sealed partial class PartitionMover(
     /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
-        // "current" becomes the newer of the log's layout and this node's cached one; null if the table was dropped.
+        // The cache keeps the newer of the log's layout and the one that it has. It has none for a dropped table.
         services.Layouts.Learn(table.Created, row.Value);
         var settings = services.Layouts.Settings;
         if (services.Layouts.Of(table.Created) is not { } current)
@@ -190,9 +205,8 @@ internal sealed partial class PartitionMover(
             return true;
         }
 
-        // Planning is skipped for an idle table: its last plan found nothing to move, and neither the table nor the
-        // members have changed since. An operator's pause stops only new moves, so the running ones still end above.
-        var mayStart = !settings.IsPaused && (ended > 0 || !IsIdle(table, current, members));
+        // An operator's pause stops only new moves, so the running ones have still ended above.
+        var mayStart = !settings.IsPaused && (ended > 0 || !HasNothingToStart(table, current, members));
         var started = mayStart ? StartMoves(table, current, layouts, members, version) : 0;
         if (ended + started == 0)
         {
@@ -205,12 +219,9 @@ internal sealed partial class PartitionMover(
             layouts.Zip(current.Partitions).All(pair => pair.First.MayReplace(pair.Second, version)),
             "a partition gets other holders only at the end of a move to them"
         );
+        var next = current with { Version = version, Partitions = [.. layouts] };
+
         // The write fails if the layout's row or the table's definition has changed since they were read.
-        var next = current with
-        {
-            Version = version,
-            Partitions = [.. layouts],
-        };
         var isCommitted = await services.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
         if (isCommitted)
         {

@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// For example, with r=2, one partition is on {A, B, C} and another on {B, C, D}. Node A reads the first from itself
-/// and B, and the second from B and C. So B gets one request for both.
+/// and B, and the second from B and C. So B gets one request for both. If B fails or is late, the next
+/// round asks C for the first partition, and D for the second.
 /// </remarks>
 /// <param name="services">The shared services.</param>
 /// <param name="server">Sends requests to any replica.</param>
@@ -44,8 +45,10 @@ internal sealed class PlacedPage(
     /// <summary>The error if some partition has too few responses for these options; otherwise null.</summary>
     public RowOutcome.TooFewReplicas? CheckQuorums(RowOptions requested)
     {
-        foreach (var (replicaSet, responded) in _partitions.Select(one => (one.ReplicaSet, one.Responded)))
+        foreach (var partition in _partitions)
         {
+            var replicaSet = partition.ReplicaSet;
+            var responded = partition.Responded;
             var quorum = requested.QuorumOf(replicaSet, isWrite: false);
             // A sloppy read accepts a single response, but not from a new owner that may still be fetching the rows.
             // Both are bit masks, and Current has only the owners from before any move.
@@ -73,16 +76,17 @@ internal sealed class PlacedPage(
                 return;
             }
 
-            Task any = Task.WhenAny(_pending.Select(one => one.Response));
-            await any.WaitAsync(_lateAfter, services.Time, cancellation)
+            Task anyResponse = Task.WhenAny(_pending.Select(request => request.Response));
+            await anyResponse
+                .WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!any.IsCompleted)
+            if (!anyResponse.IsCompleted)
             {
                 // The queried owners are late. Stop counting on them, so that the next iteration queries others.
-                Array.ForEach(_partitions, one => one.Expected = 0);
+                Array.ForEach(_partitions, partition => partition.Expected = 0);
             }
 
-            foreach (var ended in _pending.FindAll(one => one.Response.IsCompleted))
+            foreach (var ended in _pending.FindAll(request => request.Response.IsCompleted))
             {
                 _pending.Remove(ended);
                 Receive(ended, await ended.Response.ConfigureAwait(false));
@@ -113,8 +117,7 @@ internal sealed class PlacedPage(
     /// <returns>Whether all partitions have their quorums.</returns>
     private bool RequestMissingResponses()
     {
-        // The owners to query, each by its index (At) in its partition's replica set.
-        var targets = new List<(Progress Partition, int At)>();
+        var targets = new List<Owner>();
         var haveAllQuorums = true;
         for (var number = 0; number < _partitions.Length; number++)
         {
@@ -131,42 +134,43 @@ internal sealed class PlacedPage(
             ChooseOwners(partition, replicaSet, quorum, targets);
         }
 
-        foreach (var node in targets.GroupBy(one => one.Partition.ReplicaSet.Nodes[one.At]))
+        foreach (var ofNode in targets.GroupBy(owner => owner.Node))
         {
-            var request = PartitionList.Request(range, node.Select(one => one.Partition.Number));
-            // The node may be this one. Task.Run keeps a read of the local replica from delaying the other requests.
-            var response = Task.Run(() =>
-                server.RequestAsync(node.Key, [request], CancellationToken.None, PeerChannel.CopyReads)
-            );
-            _pending.Add(new PendingRequest(node.Key, [.. node], response));
+            SendRequest(ofNode.Key, [.. ofNode]);
         }
 
         return haveAllQuorums;
+    }
+
+    /// <summary>Sends a node one request for all the partitions of which it was chosen as an owner.</summary>
+    private void SendRequest(string node, List<Owner> owners)
+    {
+        var request = PartitionList.Request(range, owners.Select(owner => owner.Partition.Number));
+        // The node may be this one. Task.Run keeps a read of the local replica from delaying the other requests.
+        var response = Task.Run(() =>
+            server.RequestAsync(node, [request], CancellationToken.None, PeerChannel.CopyReads)
+        );
+        _pending.Add(new PendingRequest(node, owners, response));
     }
 
     /// <summary>
     /// Adds owners of a partition to <paramref name="targets"/>, this node first, until those that have responded or
     /// are expected to are a quorum.
     /// </summary>
-    private void ChooseOwners(
-        Progress partition,
-        ReplicaSet replicaSet,
-        Quorum quorum,
-        List<(Progress Partition, int At)> targets
-    )
+    private void ChooseOwners(Progress partition, ReplicaSet replicaSet, Quorum quorum, List<Owner> targets)
     {
         // The indexes of the other owners, those that are neither late nor down first.
         var others = services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads);
-        foreach (var at in others.Prepend(replicaSet.LocalIndex))
+        foreach (var index in others.Prepend(replicaSet.LocalIndex))
         {
             // The local index is -1 if this node is no owner.
-            var isUnqueriedOwner = at >= 0 && (partition.Queried & (1ul << at)) == 0;
+            var isUnqueriedOwner = index >= 0 && (partition.Queried & (1ul << index)) == 0;
             if (isUnqueriedOwner && !quorum.IsReachedBy(partition.Responded | partition.Expected))
             {
-                partition.Queried |= 1ul << at;
+                partition.Queried |= 1ul << index;
                 // An owner that seems down is queried but not expected, so that another one is queried too.
-                partition.Expected |= IsDown(replicaSet.Nodes[at]) ? 0 : 1ul << at;
-                targets.Add((partition, at));
+                partition.Expected |= IsDown(replicaSet.Nodes[index]) ? 0 : 1ul << index;
+                targets.Add(new Owner(partition, index));
             }
         }
     }
@@ -183,7 +187,7 @@ internal sealed class PlacedPage(
         }
 
         var lacksResponses = CheckQuorums(options) is not null;
-        return lacksResponses || !_pending.TrueForAll(one => IsDown(one.Node));
+        return lacksResponses || !_pending.TrueForAll(request => IsDown(request.Node));
     }
 
     /// <summary>
@@ -192,13 +196,13 @@ internal sealed class PlacedPage(
     /// </summary>
     private void Receive(PendingRequest requested, ReplicaResponse[]? responses)
     {
-        foreach (var (partition, at) in requested.Partitions)
+        foreach (var (partition, index) in requested.Owners)
         {
-            partition.Expected &= ~(1ul << at);
+            partition.Expected &= ~(1ul << index);
             // A node that has lost its disk responds with another disk id than the layout names, and does not count.
-            if (responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response))
+            if (responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(index, response))
             {
-                partition.Responded |= 1ul << at;
+                partition.Responded |= 1ul << index;
             }
         }
 
@@ -212,14 +216,14 @@ internal sealed class PlacedPage(
     private bool IsDown(string node) =>
         node != services.Options.Node && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
 
-    /// <summary>
-    /// A request to one node, with the partitions that it covers and the node's index among the owners of each.
-    /// </summary>
-    private sealed record PendingRequest(
-        string Node,
-        List<(Progress Partition, int At)> Partitions,
-        Task<ReplicaResponse[]?> Response
-    );
+    /// <summary>One owner of one partition, by its index in that partition's replica set.</summary>
+    private readonly record struct Owner(Progress Partition, int Index)
+    {
+        public string Node => Partition.ReplicaSet.Nodes[Index];
+    }
+
+    /// <summary>A request to one node, which it serves as an owner of each of several partitions.</summary>
+    private sealed record PendingRequest(string Node, List<Owner> Owners, Task<ReplicaResponse[]?> Response);
 
     /// <summary>
     /// The owners of a partition, as bit masks over their indexes in the replica set: those that were queried, are

@@ -32,16 +32,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         var remaining = new Queue<StorageKeyRange>(Partitions.Of(table).Select(StorageKeyRange.Of));
         while (remaining.Count > 0)
         {
-            var ranges = Enumerable
-                .Range(0, Math.Min(PagesAtOnce, remaining.Count))
-                .Select(_ => remaining.Dequeue())
-                .ToList();
-            var requests = ranges.Select(range => new ReplicaRequest(
-                ReplicaRequestKind.Count,
-                range.From,
-                Argument: 0,
-                Record: default
-            ));
+            var ranges = DequeueBatch(remaining);
+            var requests = ranges.Select(CountRequest);
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
@@ -54,14 +46,14 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
             {
                 // The rows count as owned only if the layout names the very disk that has responded.
                 var expectedDisks = DisksInLayout(node, StorageKeys.PartitionOf(range.From));
-                byte[] next;
+                byte[] nextPageKey;
                 if (expectedDisks.Contains(response.Disk))
                 {
-                    owned = owned.AddPage(response, out next);
+                    owned = owned.AddPage(response, out nextPageKey);
                 }
                 else
                 {
-                    hinted = hinted.AddPage(response, out next);
+                    hinted = hinted.AddPage(response, out nextPageKey);
                 }
 
                 // The layout still names a disk that the node has lost, so it may lack rows of this partition.
@@ -70,11 +62,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                     owned = owned with { IsComplete = false };
                 }
 
-                // AddPage has returned the key at which the next page starts.
-                var rest = range with
-                {
-                    From = next,
-                };
+                var rest = range with { From = nextPageKey };
                 if (!rest.IsEmpty)
                 {
                     remaining.Enqueue(rest);
@@ -87,6 +75,20 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
             HintedRows = hinted.Rows + hinted.Deleted,
         };
     }
+
+    private static List<StorageKeyRange> DequeueBatch(Queue<StorageKeyRange> ranges)
+    {
+        var batch = new List<StorageKeyRange>();
+        while (batch.Count < PagesAtOnce && ranges.TryDequeue(out var range))
+        {
+            batch.Add(range);
+        }
+
+        return batch;
+    }
+
+    private static ReplicaRequest CountRequest(StorageKeyRange range) =>
+        new(ReplicaRequestKind.Count, range.From, Argument: 0, Record: default);
 
     /// <summary>
     /// The ids of a node's disks among a partition's owners. They differ from the id with which it responds if it has
@@ -110,23 +112,12 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         // job for this command, instead of returning the result of an earlier one.
         var ticket = services.Options.Environment.NextId();
         var layouts = layout?.Partitions ?? [];
-        var owners = layouts.SelectMany(one => one.Owners).Distinct().ToList();
+        var owners = layouts.SelectMany(partition => partition.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, owners, stop).ConfigureAwait(false);
-
-        // Each entry has a partition's number (Index) and its layout (Item).
-        var partitionsByFirstResponder = layouts
-            .Index()
-            .ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
-        var results = await Task.WhenAll(owners.Select(CompareOnAsync)).ConfigureAwait(false);
-
-        // The layout may name both a lost disk of a node and its new one, so add up the results by node.
-        return
-        [
-            .. results
-                .GroupBy(one => one.Node, one => one.Result)
-                .OrderBy(node => node.Key, StringComparer.Ordinal)
-                .Select(node => (node.Key, node.Aggregate((total, one) => total.Plus(one)))),
-        ];
+        var numbersByFirstResponder = Enumerable
+            .Range(0, layouts.Length)
+            .ToLookup(number => layouts[number].Owners.FirstOrDefault(responding.Contains));
+        return SumByNode(await Task.WhenAll(owners.Select(CompareOnAsync)).ConfigureAwait(false));
 
         // Runs the jobs of the partitions whose first responding owner is this disk.
         async Task<(string Node, ComparisonResult Result)> CompareOnAsync(Disk disk)
@@ -137,14 +128,23 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 return (disk.Node, default(ComparisonResult));
             }
 
-            var requests = partitionsByFirstResponder[disk]
-                .Select(one =>
-                    RepairRequest(StorageKeys.Partition(table.Created, one.Index), one.Item, responding, ticket)
+            var requests = numbersByFirstResponder[disk]
+                .Select(number =>
+                    RepairRequest(StorageKeys.Partition(table.Created, number), layouts[number], responding, ticket)
                 )
                 .ToList();
             return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop).ConfigureAwait(false));
         }
     }
+
+    /// <summary>Adds up the disks' results by node. The layout may name both a lost disk and the new one.</summary>
+    private static (string Node, ComparisonResult Result)[] SumByNode((string Node, ComparisonResult Result)[] disks) =>
+        [
+            .. disks
+                .GroupBy(disk => disk.Node, disk => disk.Result)
+                .OrderBy(node => node.Key, StringComparer.Ordinal)
+                .Select(node => (node.Key, node.Aggregate((total, result) => total.Plus(result)))),
+        ];
 
     /// <summary>Builds the request that makes an owner compare a partition with the responding owners.</summary>
     private static ReplicaRequest RepairRequest(
@@ -215,7 +215,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
 
             // A result is null while its job is still running. Only those requests are repeated.
             var results = Array.ConvertAll(responses, PartitionJobs.ResultOf);
-            total = results.OfType<ComparisonResult>().Aggregate(total, (before, one) => before.Plus(one));
+            total = results.OfType<ComparisonResult>().Aggregate(total, (sum, result) => sum.Plus(result));
             remaining = [.. remaining.Where((_, at) => results[at] is null)];
         }
 

@@ -26,10 +26,7 @@ internal sealed partial class Placement
             .FirstOrDefault(ticks => ticks != 0);
         var isOtherBackup =
             awaitedTicks != 0
-            && rows.Any(row =>
-                StorageKeys.TableOf(row.StorageKey) == 0
-                && !row.Record.SequenceEqual(BitConverter.GetBytes(awaitedTicks))
-            );
+            && rows.Any(row => IsHeader(row) && !row.Record.SequenceEqual(BitConverter.GetBytes(awaitedTicks)));
         return isOtherBackup
             ? "this is not the last file that the restore was given: that one was made at "
                 + $"{new DateTime(awaitedTicks, DateTimeKind.Utc):s}Z"
@@ -50,21 +47,28 @@ internal sealed partial class Placement
         var dataRows = awaitedRows.Where(row => !IsEndMarker(row));
         var results = await Task.WhenAll(dataRows.Select(row => LoadRowAsync(TableOf(row), row, stop)))
             .ConfigureAwait(false);
-        var isDone = Array.TrueForAll(results, one => one.IsReached);
+        if (!Array.TrueForAll(results, result => result.IsReached))
+        {
+            // No table's wait ends, because a table must not start to serve requests while rows are missing.
+            return null;
+        }
+
         foreach (var table in awaitedRows.Where(IsEndMarker).Select(TableOf))
         {
-            // A table must not start to serve requests while rows are missing.
-            if (isDone)
+            var hasEndedWait = await ChangeLayoutAsync(table, (layout, _) => layout with { AwaitedBackup = 0 }, stop)
+                .ConfigureAwait(false);
+            if (!hasEndedWait)
             {
-                isDone = await ChangeLayoutAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop)
-                    .ConfigureAwait(false);
+                return null;
             }
         }
 
-        return isDone ? results.Length : null;
+        return results.Length;
 
         Table TableOf(StoredReplicaRow row) => tables[StorageKeys.TableOf(row.StorageKey)];
     }
+
+    private static bool IsHeader(StoredReplicaRow row) => StorageKeys.TableOf(row.StorageKey) == 0;
 
     /// <summary>Whether a row has only a table's id and no key, which marks the end of that table's rows.</summary>
     private static bool IsEndMarker(StoredReplicaRow row) => row.StorageKey.Length == StorageKeys.PrefixLength;

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// <c>--accept-loss</c> for a placed table: an operator lets it continue without disks that are gone. A table's id is
 /// <c>table.Created</c>, the revision that created it. <c>disks</c> is the monitor that polls the members for their
-/// disks. A partition's <c>Owners</c> store it now, and <c>All</c> adds the disks to which it is moving.
+/// disks. A partition's <c>Owners</c> store it now, and its <c>Next</c> owners after a move.
 /// </content>
 internal sealed partial class Placement
 {
@@ -30,23 +30,20 @@ internal sealed partial class Placement
             services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
         var respondingDisks = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
 
-        // Any member may take over a lost partition, so poll all of them, and list those that respond.
-        await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
-        // This is a copy of the settings with the disks that the members have just reported. It is not stored.
-        var settingsWithReportedDisks = disks.Update(Settings);
-        var respondingMembers = disks
-            .Candidates(settingsWithReportedDisks)
-            .Where(member => disks.IsResponding(member.Disk))
-            .ToList();
+        // Any member may take over a lost partition, even one that the layout does not name.
+        var respondingMembers = await FindRespondingMembersAsync(stop).ConfigureAwait(false);
+        if (respondingMembers.Count == 0)
+        {
+            return false;
+        }
+
         respondingDisks.UnionWith(respondingMembers.Select(member => member.Disk));
 
         // Commit the new layout. ChangeLayoutAsync calls the local function below to build it. That function also sets
         // "losses", because they depend on the layout which is replaced.
         List<AcceptedLoss> losses = [];
-        if (
-            respondingMembers.Count == 0
-            || !await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop).ConfigureAwait(false)
-        )
+        var isCommitted = await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop).ConfigureAwait(false);
+        if (!isCommitted)
         {
             return false;
         }
@@ -63,21 +60,32 @@ internal sealed partial class Placement
 
         // Builds the layout with the next version, in which the affected partitions also stop moving. It runs again
         // after a concurrent change of the layout, so the last list of losses is the committed one.
-        TableLayout BuildLayoutAndSetLosses(TableLayout known, long version)
+        TableLayout BuildLayoutAndSetLosses(TableLayout current, long version)
         {
-            losses = ListLosses(table, known, respondingDisks, version);
-            var partitions = known.Partitions.Select(
-                (layout, number) =>
-                    HasLostMajority(layout, respondingDisks)
-                        ? new PartitionLayout(
-                            version,
-                            RemainingOwners(layout, number, respondingDisks, respondingMembers),
-                            Next: []
-                        )
-                        : layout
-            );
-            return known with { Partitions = [.. partitions] };
+            losses = ListLosses(table, current, respondingDisks, version);
+            var partitions = current.Partitions.ToArray();
+            for (var number = 0; number < partitions.Length; number++)
+            {
+                if (HasLostMajority(partitions[number], respondingDisks))
+                {
+                    var owners = RemainingOwners(partitions[number], number, respondingDisks, respondingMembers);
+                    partitions[number] = new PartitionLayout(version, owners, Next: []);
+                }
+            }
+
+            return current with
+            {
+                Partitions = [.. partitions],
+            };
         }
+    }
+
+    /// <summary>Polls all members now, and returns those that respond, with the disks that they report.</summary>
+    private async Task<List<Candidate>> FindRespondingMembersAsync(CancellationToken stop)
+    {
+        await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
+        var members = disks.Candidates(disks.Update(Settings));
+        return members.FindAll(member => disks.IsResponding(member.Disk));
     }
 
     /// <summary>Whether no more than half of a partition's owners respond: 1 of 3, or 2 of 4.</summary>
@@ -88,9 +96,9 @@ internal sealed partial class Placement
     /// One loss for each node that has an unresponsive disk in a partition without a majority.
     /// <paramref name="version"/> is that of the first layout without those disks.
     /// </summary>
-    private List<AcceptedLoss> ListLosses(Table table, TableLayout known, HashSet<Disk> respondingDisks, long version)
+    private List<AcceptedLoss> ListLosses(Table table, TableLayout current, HashSet<Disk> respondingDisks, long version)
     {
-        var nodes = known
+        var nodes = current
             .Partitions.Where(layout => HasLostMajority(layout, respondingDisks))
             .SelectMany(layout => layout.All)
             .Except(respondingDisks)

@@ -30,7 +30,6 @@ internal sealed partial class Placement
     /// <returns>Null when some partition could not reach a majority, because too few members have responded.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
-        // Update writes nothing: it returns the settings with the disks, zones and weights that members have reported.
         var members = disks.Candidates(disks.Update(Settings));
         var noOwners = Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions);
         var plan = new Planner(members, n, table).Plan(noOwners);

@@ -35,7 +35,6 @@ internal sealed partial class Placement(
     {
         get
         {
-            // Update writes nothing. It returns the settings together with what the members have reported since.
             var reported = disks.Update(services.Layouts.Settings);
             return disks.Candidates(reported).Count(member => member.Weight > 0);
         }
@@ -194,7 +193,8 @@ internal sealed partial class Placement(
         }
 
         // Both are bit masks over the nodes. Current leaves out those that own the partition only after its move.
-        return owners.Nodes.Where((_, at) => (round.Succeeded & owners.Current & (1ul << at)) != 0).FirstOrDefault();
+        var respondingOwners = round.Succeeded & owners.Current;
+        return owners.Nodes.Where((_, index) => (respondingOwners & (1ul << index)) != 0).FirstOrDefault();
     }
 
     /// <summary>
@@ -227,10 +227,10 @@ internal sealed partial class Placement(
             services.Layouts.Learn(table.Created, row.Value);
 
             // The write fails if the layout's row or the table's definition has changed, so use the newest definition.
-            table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
-            var known = services.Layouts.Of(table.Created)!;
-            var version = known.NextVersion(services.Options.Epoch);
-            var changed = change(known, version) with { Version = version };
+            table = services.Tables.Placed.FirstOrDefault(newest => newest.Created == table.Created) ?? table;
+            var current = services.Layouts.Of(table.Created)!;
+            var version = current.NextVersion(services.Options.Epoch);
+            var changed = change(current, version) with { Version = version };
             var isCommitted = await rows.WriteAsync(table, row, changed, stop).ConfigureAwait(false);
             if (isCommitted)
             {

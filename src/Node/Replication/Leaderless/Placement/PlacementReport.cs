@@ -45,7 +45,9 @@ internal sealed record PlacementReport(
     /// </summary>
     public int CountUnavailable(IReadOnlySet<string> reachable)
     {
-        return Layout.Partitions.Count(one => LacksMajority(one.Owners) || (one.IsMoving && LacksMajority(one.Next)));
+        return Layout.Partitions.Count(partition =>
+            LacksMajority(partition.Owners) || (partition.IsMoving && LacksMajority(partition.Next))
+        );
 
         // Half is no majority: 2 of 3 are enough, but 2 of 4 are not.
         bool LacksMajority(ImmutableArray<Disk> owners) =>
@@ -76,17 +78,19 @@ internal sealed record PlacementReport(
             .Select(node => settings.CandidateOf(node) with { AcceptsPartitions = !settings.Of(node).IsFull })
             .ToList();
         var planner = new Planner(members, n, table.Name);
-        var all = layout.Partitions;
+        var partitions = layout.Partitions;
+
         // The plan has the owners that each partition should have, starting from those after the running moves.
-        var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Owners));
-        var waiting = all.Where((one, at) => WaitsForMove(one, plan[at])).Count();
+        var plan = planner.Plan(partitions.Select(partition => partition.IsMoving ? partition.Next : partition.Owners));
+        var waiting = partitions.Where((partition, number) => WaitsForMove(partition, plan[number])).Count();
         var shares = members
             .OrderBy(member => member.Disk.Node, StringComparer.Ordinal)
             .Select(member => new MemberShare(
                 member,
-                Partitions: all.Count(one => one.Owners.Contains(member.Disk)),
-                Incoming: all.Count(one => one.Fetchers.Contains(member.Disk))
+                Partitions: partitions.Count(partition => partition.Owners.Contains(member.Disk)),
+                Incoming: partitions.Count(partition => partition.Fetchers.Contains(member.Disk))
             ));
+
         // After a recovery, moves wait until an operator resumes them, so that the other members can rejoin first.
         var awaitsResume = settings.AwaitsResume(layout, epoch);
         List<string> warnings =
@@ -96,11 +100,14 @@ internal sealed record PlacementReport(
             .. nodes.Where(node => settings.Of(node).IsFull).Select(PlacementWarnings.OfFullDisk),
             .. PlacementWarnings.OfZones(planner, plan, members),
         ];
-        return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || awaitsResume, warnings)
+        var isPaused = settings.IsPaused || awaitsResume;
+        return new PlacementReport(table, layout, [.. shares], waiting, isPaused, warnings)
         {
-            // ExistingDisks leaves out the owners whose disks no member has now.
-            Degraded = all.Count(one => PartitionMover.ExistingDisks(one.Owners, members).Count < one.Owners.Length),
+            Degraded = partitions.Count(HasLostOwner),
         };
+
+        bool HasLostOwner(PartitionLayout partition) =>
+            PartitionMover.ExistingDisks(partition.Owners, members).Count < partition.Owners.Length;
     }
 
     /// <summary>

@@ -54,7 +54,10 @@ internal sealed class Planner
         _seed = unchecked((long)Rank(partition: 0, table));
 
         // Sorted by name, so that the plan does not depend on the order in which the members are given.
-        _members = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
+        _members =
+        [
+            .. members.Where(member => member.Weight > 0).OrderBy(member => member.Disk.Node, StringComparer.Ordinal),
+        ];
         _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
         _rankedPartitions = new int[]?[_members.Length];
         Replicas = Math.Min(n, _members.Length);
@@ -117,16 +120,19 @@ internal sealed class Planner
     {
         var indexes = _members
             .Index()
-            .ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
+            .ToDictionary(member => member.Item.Disk.Node, member => member.Index, StringComparer.Ordinal);
         foreach (var (partition, disks) in current.Index())
         {
             _ownersOfPartition.Add([]);
 
             // Owners are matched by name, so a member that has lost its disk gets the partition on its new one.
-            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, None)).Where(one => one != None);
+            var stillMembers = disks
+                .Select(disk => indexes.GetValueOrDefault(disk.Node, None))
+                .Where(index => index != None);
 
             // When there are too many owners, as after n was lowered, the least loaded stay.
-            var inOrder = disks.Length > Replicas ? known.OrderBy(LoadWithOneMore).ToList() : known.ToList();
+            var inOrder =
+                disks.Length > Replicas ? stillMembers.OrderBy(LoadWithOneMore).ToList() : stillMembers.ToList();
             foreach (var member in inOrder)
             {
                 if (_ownersOfPartition[partition].Count < Replicas && Fits(member, partition))

@@ -76,7 +76,7 @@ internal sealed class AbandonedRows(
             {
                 // Try again later if the log has not delivered the table or the layout yet, or there is no space for
                 // the file.
-                var table = tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table);
+                var table = tables.Leaderless.FirstOrDefault(candidate => candidate.Created == loss.Table);
                 if (table is null || !KnowsLayoutOf(loss) || options.IsDiskLow())
                 {
                     continue;
@@ -86,14 +86,20 @@ internal sealed class AbandonedRows(
                 onEmptied(loss.Table);
             }
 
-            // Add this loss to the handled ones. Those that gossip no longer lists are dropped, to keep it short.
-            long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
-            await local
-                .Open()
-                .StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
-                .ConfigureAwait(false);
-            _handledLossIds = handled;
+            await RecordHandledAsync(loss).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Stores a loss as handled, which unblocks its table.</summary>
+    private async Task RecordHandledAsync(AcceptedLoss loss)
+    {
+        // The ids that gossip no longer lists are dropped, to keep the list short.
+        long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(listed => listed.Id)), loss.Id];
+        await local
+            .Open()
+            .StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
+            .ConfigureAwait(false);
+        _handledLossIds = handled;
     }
 
     /// <summary>
@@ -133,18 +139,7 @@ internal sealed class AbandonedRows(
         // The gossip state has the loss. Store it, so that the table is still blocked after a crash.
         await gossip.PersistAsync().ConfigureAwait(false);
 
-        // First store that these rows no longer count, so that a crash can't bring them back into service. For a placed
-        // table, the layout without this disk says so. Any other is marked as incomplete, and so counts for no read.
-        if (Partitions.IsPlaced(table))
-        {
-            await layouts.PersistAsync(table.Created).ConfigureAwait(false);
-        }
-        else
-        {
-            await replica
-                .ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
-                .ConfigureAwait(false);
-        }
+        await StoreOutOfServiceAsync(replica, table).ConfigureAwait(false);
 
         // Writes that are still queued belong in the file too.
         await replica.DrainAsync().ConfigureAwait(false);
@@ -162,18 +157,41 @@ internal sealed class AbandonedRows(
         );
         foreach (var partition in lost)
         {
-            // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
-            // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
-            // tombstone sweeps until when this node had rows of the partition.
-            await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
-            foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
-            {
-                stop.ThrowIfCancellationRequested();
-                // An empty record removes the row.
-                await replica
-                    .ApplyAsync([.. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default))])
-                    .ConfigureAwait(false);
-            }
+            await RemoveRowsAsync(replica, partition, stop).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Stores that a table's rows here no longer count, so that a crash can't bring them back into service. For a
+    /// placed table, the layout without this disk says so. Any other is marked incomplete, and so counts for no read.
+    /// </summary>
+    private async Task StoreOutOfServiceAsync(LocalReplica replica, Table table)
+    {
+        if (Partitions.IsPlaced(table))
+        {
+            await layouts.PersistAsync(table.Created).ConfigureAwait(false);
+        }
+        else
+        {
+            await replica
+                .ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
+                .ConfigureAwait(false);
+        }
+    }
+
+    private async Task RemoveRowsAsync(LocalReplica replica, long partition, CancellationToken stop)
+    {
+        // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
+        // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
+        // tombstone sweeps until when this node had rows of the partition.
+        await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
+        foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
+        {
+            stop.ThrowIfCancellationRequested();
+            // An empty record removes the row.
+            await replica
+                .ApplyAsync([.. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default))])
+                .ConfigureAwait(false);
         }
     }
 }

@@ -4,9 +4,15 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Finds the comparisons that are due, and runs them. After it has checked a table's partitions, it knows when the next
-/// of them is due. It does not check them again before then, unless something that they depend on changes. In the same
-/// way it skips all tables of a node.
+/// Finds the comparisons of this node's replica with another node's that are due, and runs them: for each table of a
+/// node (<see cref="CompareDueAsync"/>), and each partition that both store (<see cref="IsShared"/>).
+/// <see cref="TimeUntilDue"/> has the rules. AntiEntropy.cs runs a single comparison, and records it when it finishes.
+/// <para>
+/// Checking every partition again and again would keep an idle node busy. So each check leaves an
+/// <see cref="IdlePeriod"/>: how long nothing is due, and the inputs from which that was concluded. For example, if a
+/// table's next comparison is due in 40 minutes, the table is skipped for that long, unless its layout changes first.
+/// Each table has such a period, and so does the node as a whole (in <c>_idle</c>).
+/// </para>
 /// </content>
 internal sealed partial class AntiEntropy
 {
@@ -15,12 +21,6 @@ internal sealed partial class AntiEntropy
 
     /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
-
-    /// <summary>For each node, for how long no comparison of any table is due.</summary>
-    private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
-
-    /// <summary>Rises when the finished comparisons change outside <see cref="CompareDueAsync"/>.</summary>
-    private long _unscheduledChanges;
 
     /// <summary>Makes all comparisons with a node due again.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
@@ -54,34 +54,40 @@ internal sealed partial class AntiEntropy
         _idle[node] = idle;
     }
 
-    private (JobInputs, bool, long RequestedAt, long Changes) InputsOf(string node, bool includeVoterTables) =>
-        (
+    private NodeInputs InputsOf(string node, bool includeVoterTables) =>
+        new(
             services.ReadJobInputs(),
             includeVoterTables,
             _requestedAt.GetValueOrDefault(node),
             Volatile.Read(ref _unscheduledChanges)
         );
 
+    private TableInputs InputsOf(string node, Table table)
+    {
+        var isPlaced = Partitions.IsPlaced(table);
+        return new TableInputs(
+            Layout: isPlaced ? services.Layouts.Of(table.Created) : null,
+            OtherDisk: isPlaced ? services.Layouts.Settings.Of(node).Disk : 0,
+            LocalDisk: services.Local.Open().Origin,
+            MembersVersion: services.Gossip.Membership.Configuration,
+            RequestedAt: _requestedAt.GetValueOrDefault(node),
+            UnscheduledChanges: Volatile.Read(ref _unscheduledChanges)
+        );
+    }
+
     /// <summary>Runs the due comparisons of one table with a node.</summary>
     /// <returns>The time until the next one is due; null if one has failed.</returns>
     private async ValueTask<TimeSpan?> CompareTableAsync(string node, Table table, CancellationToken stop)
     {
         var comparisons = ComparisonsOf(node, table.Created);
-        var isPlaced = Partitions.IsPlaced(table);
-        var inputs = (
-            Layout: isPlaced ? services.Layouts.Of(table.Created) : null,
-            OtherDisk: isPlaced ? services.Layouts.Settings.Of(node).Disk : 0,
-            LocalDisk: services.Local.Open().Origin,
-            services.Gossip.Membership.Configuration,
-            _requestedAt.GetValueOrDefault(node),
-            Volatile.Read(ref _unscheduledChanges)
-        );
+        var inputs = InputsOf(node, table);
         var timeLeft = TimeLeft(comparisons.Idle, inputs);
         if (timeLeft > TimeSpan.Zero)
         {
             return timeLeft;
         }
 
+        // Discard the records of partitions that have moved away from either node.
         foreach (var (partition, _) in comparisons.Finished.Where(finished => IsNoLongerShared(node, finished.Key)))
         {
             comparisons.Finished.TryRemove(partition, out _);
@@ -92,10 +98,12 @@ internal sealed partial class AntiEntropy
             return null;
         }
 
+        // The table is idle until the first of its partitions is due.
         var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
         foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
         {
-            // No local change announces that the other replica has been filled, so it is asked in each pass.
+            // A replica that lacked rows is compared again once it has them. Only asking it reveals that, so the table
+            // must not be skipped meanwhile.
             idle = idle.AtMost(WasOtherUnfilled(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
         }
 
@@ -118,14 +126,20 @@ internal sealed partial class AntiEntropy
             }
         }
 
-        // Small partitions share a page. A table's partitions have about the same size, so once one does not fit, the
-        // remaining ones follow one by one.
-        while (due.Count > 1 && await CompareSmallAsync(node, due, stop).ConfigureAwait(false) is > 0 and var count)
+        // First compare many partitions at once, while they are small enough to share a page. A table's partitions have
+        // about the same size, so once one does not fit, the remaining ones follow one by one.
+        while (due.Count > 1)
         {
+            var count = await CompareSmallAsync(node, due, stop).ConfigureAwait(false);
+            if (count == 0)
+            {
+                break;
+            }
+
             due = [.. due.Skip(count).Where(partition => IsShared(node, partition))];
         }
 
-        // A partition may get other owners while it waits for its turn.
+        // IsShared is checked again, because a partition may get other owners while it waits for its turn.
         foreach (var partition in due.Where(partition => IsShared(node, partition)))
         {
             var result = await CompareAsync(node, partition, services.CompareRateLimit, stop).ConfigureAwait(false);
@@ -164,7 +178,7 @@ internal sealed partial class AntiEntropy
         return interval - services.Time.GetElapsedTime(last.EndedAt);
     }
 
-    /// <summary>Whether the other replica was not complete in the last comparison.</summary>
+    /// <summary>Whether the other replica reported in the last comparison that it may still lack rows.</summary>
     private bool WasOtherUnfilled(string node, long partition) =>
         LastComparison(node, partition) is { Result.Completeness: not Completeness.Complete };
 
@@ -173,7 +187,7 @@ internal sealed partial class AntiEntropy
     /// </summary>
     private async ValueTask<bool> WasOtherFilledSinceAsync(string node, long partition, CancellationToken stop)
     {
-        if (LastComparison(node, partition) is not { Result.Completeness: not Completeness.Complete and var before })
+        if (LastComparison(node, partition) is not { } last || last.Result.Completeness == Completeness.Complete)
         {
             return false;
         }
@@ -182,7 +196,7 @@ internal sealed partial class AntiEntropy
         var responses = await services
             .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
             .ConfigureAwait(false);
-        return responses is [var response] && response.Completeness > before;
+        return responses is [var response] && response.Completeness > last.Result.Completeness;
     }
 
     /// <summary>How much is left of an idle period; nothing if its inputs have changed.</summary>
@@ -191,8 +205,26 @@ internal sealed partial class AntiEntropy
             ? idle.Length - services.Time.GetElapsedTime(idle.Since)
             : TimeSpan.Zero;
 
+    /// <summary>What can make a comparison with a node due early. Only the equality of two of these matters.</summary>
+    private readonly record struct NodeInputs(
+        JobInputs Shared,
+        bool IncludesVoterTables,
+        long RequestedAt,
+        long UnscheduledChanges
+    );
+
+    /// <summary>The same for a single table. Only a placed one has a layout, and depends on the other's disk.</summary>
+    private readonly record struct TableInputs(
+        TableLayout? Layout,
+        ulong OtherDisk,
+        ulong LocalDisk,
+        long MembersVersion,
+        long RequestedAt,
+        long UnscheduledChanges
+    );
+
     /// <summary>A time in which no comparison is due.</summary>
-    /// <param name="Inputs">The values on which that depends. The period ends early if one changes.</param>
+    /// <param name="Inputs">The node's or the table's inputs. The period ends early if they change.</param>
     /// <param name="Since">The timestamp of its start.</param>
     /// <param name="Length">How long it lasts.</param>
     private sealed record IdlePeriod(object Inputs, long Since, TimeSpan Length)

@@ -11,6 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// AntiEntropy.Schedule.cs finds the due ones. AntiEntropy.Completeness.cs concludes from the finished comparisons
 /// which writes this replica is certain to have.
 /// </summary>
+/// <remarks>A table that all voters store counts as one partition, whose id is the table's id.</remarks>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
     /// <summary>The finished comparisons of each table with each node.</summary>
@@ -19,20 +20,29 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
 
+    /// <summary>For each node, the period in which the schedule skips it, because nothing is due.</summary>
+    private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// Rises when the finished comparisons change outside the schedule. That ends all idle periods, so the schedule
+    /// looks again for what is due.
+    /// </summary>
+    private long _unscheduledChanges;
+
     /// <summary>
     /// For the metrics, the time since this replica was last fully compared with a node: the age of the oldest of the
     /// partitions' last comparisons. If none has finished, it counts from the first call for that node, so that it
     /// still grows while that node is unreachable.
     /// </summary>
-    public TimeSpan AgeOf(string node) =>
-        services.Time.GetElapsedTime(
-            _tables
-                .Where(table => table.Key.Node == node && !services.Tables.IsGone(table.Key.Table))
-                .SelectMany(table => table.Value.Finished)
-                .Where(finished => !IsNoLongerShared(node, finished.Key))
-                .Min(finished => (long?)finished.Value.EndedAt)
-                ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp())
-        );
+    public TimeSpan AgeOf(string node)
+    {
+        var oldestEnd = _tables
+            .Where(table => table.Key.Node == node && !services.Tables.IsGone(table.Key.Table))
+            .SelectMany(table => table.Value.Finished)
+            .Where(finished => !IsNoLongerShared(node, partition: finished.Key))
+            .Min(finished => (long?)finished.Value.EndedAt);
+        return services.Time.GetElapsedTime(oldestEnd ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp()));
+    }
 
     /// <summary>Whether this node and another one both own some placed partition that is not moving.</summary>
     public bool SharesPartitionsWith(string node) =>
@@ -82,12 +92,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         CancellationToken stop
     )
     {
-        var finished = ComparisonsOf(node, StorageKeys.TableOf(partition)).Finished;
-        var startedAt = services.Time.GetTimestamp();
+        var start = BeginComparison(node, StorageKeys.TableOf(partition));
         var setVersion = services.ReplicasOf(partition).Version;
-        // A replica's origin is also the id of its disk.
-        var disk = services.Local.Open().Origin;
-        var clockAtStart = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, rateLimit)
         {
             // The comparison of a placed partition stops if its owners change: one of the two may no longer own it.
@@ -96,15 +102,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
         if (result.IsFinished)
         {
-            finished[partition] = new FinishedComparison(
-                startedAt,
-                services.Time.GetTimestamp(),
-                setVersion,
-                disk,
-                result
-            );
-
-            ReportFinished(node, StorageKeys.TableOf(partition), clockAtStart, result);
+            RecordFinished(start, [(partition, setVersion)], result);
 
             // A replica that may have lacked writes counts for reads again once it was compared with enough others.
             // This does nothing for a placed partition, which a move refills instead.
@@ -115,42 +113,54 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>
-    /// Compares the first of some partitions of a placed table with a node, as many as fit into one page, and records
-    /// those. Returns their number.
+    /// Compares several partitions of a placed table with a node at once: as many from the start of the list as fit
+    /// into one page. It records those, and returns their number.
     /// </summary>
     private async Task<int> CompareSmallAsync(string node, List<long> partitions, CancellationToken stop)
     {
-        var table = StorageKeys.TableOf(partitions[0]);
-        var finished = ComparisonsOf(node, table).Finished;
-        var startedAt = services.Time.GetTimestamp();
+        var start = BeginComparison(node, StorageKeys.TableOf(partitions[0]));
         var versions = partitions.ConvertAll(partition => (partition, services.ReplicasOf(partition).Version));
-        var disk = services.Local.Open().Origin;
-        var clockAtStart = services.Clock.Now;
         var (count, result) = await new ReplicaComparison(services, node, services.CompareRateLimit)
             .RunSmallAsync(versions, stop)
             .ConfigureAwait(false);
-        var endedAt = services.Time.GetTimestamp();
-        foreach (var (partition, setVersion) in versions.Take(count))
-        {
-            finished[partition] = new FinishedComparison(startedAt, endedAt, setVersion, disk, result);
-        }
-
         if (count > 0)
         {
-            ReportFinished(node, table, clockAtStart, result);
+            RecordFinished(start, versions.Take(count), result);
         }
 
         return count;
     }
 
-    private void ReportFinished(string node, long table, long clockAtStart, ComparisonResult result)
+    private ComparisonStart BeginComparison(string node, long table) =>
+        new(
+            node,
+            table,
+            ComparisonsOf(node, table),
+            Timestamp: services.Time.GetTimestamp(),
+            Disk: services.Local.Open().Origin,
+            ClockTime: services.Clock.Now
+        );
+
+    /// <summary>Records a finished comparison for each partition that it has covered, and logs its repairs.</summary>
+    private void RecordFinished(
+        ComparisonStart start,
+        IEnumerable<(long Partition, long SetVersion)> partitions,
+        ComparisonResult result
+    )
     {
-        // IsolatedWrites tracks writes that reached no majority, in case their table was already dropped. The other
+        var endedAt = services.Time.GetTimestamp();
+        foreach (var (partition, setVersion) in partitions)
+        {
+            var finished = new FinishedComparison(start.Timestamp, endedAt, setVersion, start.Disk, result);
+            start.Comparisons.Finished[partition] = finished;
+        }
+
+        // A write that was acknowledged without a majority may have gone to a table that was already dropped. The other
         // node still had the table when this comparison started, so the writes from before then were in time.
-        services.Isolated.ConfirmTableExisted(table, clockAtStart);
+        services.Isolated.ConfirmTableExisted(start.Table, start.ClockTime);
         if (result.Fetched + result.Sent > 0)
         {
-            Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
+            Log.Repaired(logger, start.Node, result.Rows, result.Fetched, result.Sent);
         }
     }
 
@@ -199,9 +209,27 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         /// <summary>The last finished comparison of each partition.</summary>
         public ConcurrentDictionary<long, FinishedComparison> Finished { get; } = new();
 
-        /// <summary>For how long none is due; null until they were all checked.</summary>
+        /// <summary>The period in which the schedule skips the table; null until it has checked it.</summary>
         public IdlePeriod? Idle { get; set; }
     }
+
+    /// <summary>What a comparison notes before it starts, so that it can be recorded when it finishes.</summary>
+    /// <param name="Node">The other node.</param>
+    /// <param name="Table">The table's id.</param>
+    /// <param name="Comparisons">
+    /// Where it will be recorded. If <see cref="Forget"/> discards this object meanwhile, it does not count.
+    /// </param>
+    /// <param name="Timestamp">The monotonic time, for the schedule.</param>
+    /// <param name="Disk">The id of this node's disk, which is its replica's origin.</param>
+    /// <param name="ClockTime">The time of the clock that stamps writes.</param>
+    private sealed record ComparisonStart(
+        string Node,
+        long Table,
+        TableComparisons Comparisons,
+        long Timestamp,
+        ulong Disk,
+        long ClockTime
+    );
 
     /// <summary>
     /// A finished comparison. It counts only as long as the replica set and this node's disk stay the same.

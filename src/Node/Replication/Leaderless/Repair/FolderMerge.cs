@@ -58,25 +58,30 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= lastSharedRevision))
         {
-            foreach (
-                var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(aside, StorageKeyRange.Of(one)))
-            )
+            var ranges = Partitions.Of(table).Select(StorageKeyRange.Of);
+            foreach (var page in ranges.SelectMany(range => ReplicaPage.ReadAll(aside, range)))
             {
-                // Retry each page until a majority has it, or the table is dropped.
-                while (
-                    !services.Tables.IsDropped(table.Created)
-                    && !await ReplicateAsync(table, page, stop).ConfigureAwait(false)
-                )
-                {
-                    await Task.Delay(_retryDelay, services.Time, stop).ConfigureAwait(false);
-                }
-
+                await ReplicateWithRetriesAsync(table, page, stop).ConfigureAwait(false);
                 records += page.Rows.Count;
                 await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
             }
         }
 
         return records;
+    }
+
+    /// <summary>Writes a page until a majority has it, or the table is dropped.</summary>
+    private async Task ReplicateWithRetriesAsync(Table table, ReplicaPage page, CancellationToken stop)
+    {
+        while (!services.Tables.IsDropped(table.Created))
+        {
+            if (await ReplicateAsync(table, page, stop).ConfigureAwait(false))
+            {
+                return;
+            }
+
+            await Task.Delay(_retryDelay, services.Time, stop).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Writes a page's rows to the replicas, and returns whether a majority has each.</summary>
@@ -94,7 +99,7 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
                 writes.Select(write => quorums.WriteAsync(replica, write, options: default, read: null, stop).AsTask())
             )
             .ConfigureAwait(false);
-        return Array.TrueForAll(results, one => one.IsReached);
+        return Array.TrueForAll(results, result => result.IsReached);
     }
 
     [LoggerMessage(

@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// Lists open conflicts: rows with several concurrent versions. Each replica names the keys whose rows have several
 /// versions there. Each such row is then read from all replicas, as a client would read it, because another replica may
-/// already have the write that resolves the conflict.
+/// already have the write that resolves the conflict. <c>rows</c> performs that read, and <c>server</c> sends a request
+/// to any replica, including this node's.
 /// </content>
 internal sealed partial class ReplicaAdmin
 {
@@ -56,10 +57,7 @@ internal sealed partial class ReplicaAdmin
                         return [.. found, (key, [], "")];
                     }
 
-                    // Each value is a slice of the row's record, and would keep its expired versions in memory too.
-                    // maxBytes does not count those, so copy the values.
-                    var versions = conflict.Versions.Select(static one => one with { Value = one.Value.ToArray() });
-                    found.Add((key, [.. versions], conflict.Context));
+                    found.Add((key, CopyValues(conflict.Versions), conflict.Context));
                     bytes += conflict.Versions.Sum(version => (long)version.Value.Length);
                 }
 
@@ -77,6 +75,13 @@ internal sealed partial class ReplicaAdmin
     }
 
     /// <summary>
+    /// Each value is a slice of its row's record, and would keep the expired versions in memory too. The limit of bytes
+    /// does not count those, so the values are copied.
+    /// </summary>
+    private static RowView[] CopyValues(IEnumerable<RowView> versions) =>
+        [.. versions.Select(static version => version with { Value = version.Value.ToArray() })];
+
+    /// <summary>
     /// Returns the first keys, from a given one on, whose rows have several versions in any replica that responds.
     /// </summary>
     private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] from, CancellationToken stop)
@@ -92,14 +97,12 @@ internal sealed partial class ReplicaAdmin
         );
 
         // Ask all nodes that may have rows of the table, but don't wait for those that are known to be down.
-        var responses = await Task.WhenAll(
-                NodesOf(table)
-                    .Where(node =>
-                        node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
-                    )
-                    .Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads))
-            )
-            .ConfigureAwait(false);
+        var nodes = NodesOf(table)
+            .Where(node =>
+                node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
+            );
+        var requests = nodes.Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads));
+        var responses = await Task.WhenAll(requests).ConfigureAwait(false);
 
         // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
         // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For

@@ -4,7 +4,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// <c>--accept-loss</c> for a table that all voters store. ReplicaAdmin.cs has the comparison on which it builds.
+/// <c>--accept-loss</c> for a table that all voters store: an operator lets it continue although disks are gone. After
+/// such a loss, replicas may be incomplete (they may lack acknowledged writes), and count for no read. This merges the
+/// rows of all that respond, by <see cref="CompareAsync"/>, and then declares them complete. <c>server</c> sends a
+/// request to any replica, including this node's, and returns null if it fails.
 /// </content>
 internal sealed partial class ReplicaAdmin
 {
@@ -26,7 +29,7 @@ internal sealed partial class ReplicaAdmin
         foreach (var (at, (node, result)) in results.Index())
         {
             // Only a replica that now has all rows may be declared complete. After a one-way comparison it has not,
-            // because it rejected the rows that it was sent. A request returns null if it fails.
+            // because it rejected the rows that it was sent.
             var isDone = false;
             if (result is { IsFinished: true, IsOneWay: false })
             {
@@ -52,23 +55,14 @@ internal sealed partial class ReplicaAdmin
         CancellationToken stop
     )
     {
-        var members = services.Gossip.Membership;
-        var usableOthers = results.Count(one =>
-            one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete }
-        );
-        // LocalIndex is -1 if this node is none of the members that store the table.
-        var isLocalUsable = members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created);
-        var usable = usableOthers + (isLocalUsable ? 1 : 0);
-
-        // This many replicas overlap every majority: 2 of 3, or 3 of 5.
-        if (usable > members.Nodes.Length - members.Majority)
+        if (OverlapEveryMajority(table, results))
         {
             return;
         }
 
         // A comparison can also fail with a node that is alive, so probe each once more.
         ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
-        foreach (var (node, _) in results.Where(one => !one.Result.IsFinished))
+        foreach (var (node, _) in results.Where(other => !other.Result.IsFinished))
         {
             if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
@@ -78,5 +72,21 @@ internal sealed partial class ReplicaAdmin
         }
 
         LossWarnings.Accepted(services.Logger, table.Name);
+    }
+
+    /// <summary>
+    /// Whether the compared replicas that have lost no writes, including this node's, overlap every majority: 2 of 3,
+    /// or 3 of 5.
+    /// </summary>
+    private bool OverlapEveryMajority(Table table, (string Node, ComparisonResult Result)[] results)
+    {
+        var members = services.Gossip.Membership;
+        var usableOthers = results.Count(other =>
+            other.Result is { IsFinished: true, Completeness: not Completeness.Incomplete }
+        );
+        var isVoter = members.LocalIndex >= 0;
+        var isLocalUsable = isVoter && !services.Local.IsIncomplete(table.Created);
+        var usable = usableOthers + (isLocalUsable ? 1 : 0);
+        return usable > members.Nodes.Length - members.Majority;
     }
 }

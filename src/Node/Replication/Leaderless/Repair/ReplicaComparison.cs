@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// one hash for each page of rows. If that differs, the other node returns the hash of each row, and the rows that
 /// differ are exchanged. No hashes are stored, so writes pay nothing for this.
 /// </summary>
+/// <remarks>
+/// For example, this replica has the rows a, b and c, and the other has a, a newer b, and d. Then b and d are
+/// "differing": they are fetched and merged here. And c is "local only": it is sent.
+/// </remarks>
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="node">The other node.</param>
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
@@ -75,7 +79,11 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             // Covered is the part of the page that the response describes: less than all if the other node has many
             // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
             var (covered, differing, localOnly) = page.Diff(response);
-            differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
+            if (!FetchesUnknownRows)
+            {
+                differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
+            }
+
             LowerCompleteness(response.Completeness);
             var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
             if (exchanged is not { } fetchedBytes)
@@ -85,7 +93,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
             CountRows(covered, differing);
             remaining = remaining.After(covered.Range);
-            await (rateLimit?.PaceAsync(page.Bytes + fetchedBytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+            await PaceAsync(page.Bytes + fetchedBytes, stop).ConfigureAwait(false);
         }
 
         return _total with
@@ -114,10 +122,12 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     {
         var first = partitions[0].Partition;
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(first)).ConfigureAwait(false);
-        if (
-            !await FinishPendingWritesAsync(first, stop).ConfigureAwait(false)
-            || partitions.Any(one => MustStop(one.Partition, one.SetVersion))
-        )
+        if (!await FinishPendingWritesAsync(first, stop).ConfigureAwait(false))
+        {
+            return (0, _total);
+        }
+
+        if (partitions.Any(entry => MustStop(entry.Partition, entry.SetVersion)))
         {
             return (0, _total);
         }
@@ -131,10 +141,11 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        // The covered range ends within, or at the start of, the first partition that it does not cover completely.
+        // Only the requested partitions that the page covers completely count. For example, of the partitions 2, 5 and
+        // 9, a page that ends within 9 finishes 2 and 5. The rows of 9, and of 3 and 4 in between, are left alone.
         var (covered, differing, localOnly) = page.Diff(response);
         var firstUncovered = StorageKeys.PartitionOf(covered.Range.To);
-        var compared = partitions.Select(one => one.Partition).Where(one => one < firstUncovered).ToHashSet();
+        var compared = partitions.Select(entry => entry.Partition).Where(id => id < firstUncovered).ToHashSet();
         differing.RemoveAll(storageKey => !IsCompared(storageKey));
         localOnly.RemoveAll(row => !IsCompared(row.StorageKey));
         var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
@@ -144,7 +155,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         }
 
         CountRows(covered with { Rows = [.. covered.Rows.Where(row => IsCompared(row.StorageKey))] }, differing);
-        await (rateLimit?.PaceAsync(page.Bytes + fetchedBytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+        await PaceAsync(page.Bytes + fetchedBytes, stop).ConfigureAwait(false);
         return (compared.Count, _total with { IsFinished = compared.Count > 0 });
 
         bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
@@ -172,6 +183,10 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         var haveOwnersChanged = setVersion is not null && services.ReplicasOf(partition).Version != setVersion;
         return haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition));
     }
+
+    /// <summary>Waits as long as the rate limit requires for some bytes, if there is a limit.</summary>
+    private Task PaceAsync(long bytes, CancellationToken stop) =>
+        rateLimit?.PaceAsync(bytes, stop) ?? Task.CompletedTask;
 
     /// <summary>Narrows a range to start at this replica's next row; it becomes empty if there is none.</summary>
     private static StorageKeyRange SkipToNextLocalRow(LocalReplica replica, StorageKeyRange range) =>
@@ -210,6 +225,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return null;
         }
 
+        // Merge the fetched records into this replica. The write returns each row's resulting record.
         var merges = differing
             .Select(
                 (storageKey, at) =>
@@ -224,7 +240,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         for (var at = 0; at < merged.Length; at++)
         {
             LowerCompleteness(remote[at].Completeness);
-            fetched += merged[at].Span.SequenceEqual(local[at].Span) ? 0 : 1;
+            var hasChangedHere = !merged[at].Span.SequenceEqual(local[at].Span);
+            fetched += hasChangedHere ? 1 : 0;
             var isRemoteUpToDate =
                 remote[at].Kind == ReplicaResponseKind.Same || merged[at].Span.SequenceEqual(remote[at].Record.Span);
             if (!isRemoteUpToDate)
@@ -233,21 +250,27 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             }
         }
 
-        // Null if the other replica does not accept them all, as on a low disk. This one can still fetch what it lacks,
-        // so the comparison continues, and its result is marked as one way.
-        var sent = (await RequestAsync(writes, stop).ConfigureAwait(false))?.Length;
-        services.Metrics.ComparisonRepairs.Add(fetched + (sent ?? 0));
+        var responses = await RequestAsync(writes, stop).ConfigureAwait(false);
+        CountRepairs(fetched, sent: responses?.Length ?? 0, wasSendRejected: responses is null);
+
+        // This replica rejects a fetched row if its generation is too old, or the disk is low.
+        var areAllMerged = merges.TrueForAll(merge => merge.Response.IsAccepted);
+        return areAllMerged ? remote.Sum(response => (long)response.Record.Length) : null;
+    }
+
+    /// <summary>
+    /// Adds a page's repairs to the result. The other replica may not accept the rows that it is sent, as on a low
+    /// disk. This one can still fetch what it lacks, so the comparison continues, and its result is marked as one way.
+    /// </summary>
+    private void CountRepairs(int fetched, int sent, bool wasSendRejected)
+    {
+        services.Metrics.ComparisonRepairs.Add(fetched + sent);
         _total = _total with
         {
             Fetched = _total.Fetched + fetched,
-            Sent = _total.Sent + (sent ?? 0),
-            IsOneWay = _total.IsOneWay || sent is null,
+            Sent = _total.Sent + sent,
+            IsOneWay = _total.IsOneWay || wasSendRejected,
         };
-
-        // This replica rejects a fetched row if its generation is too old, or the disk is low.
-        return merges.TrueForAll(merge => merge.Response.IsAccepted)
-            ? remote.Sum(response => (long)response.Record.Length)
-            : null;
     }
 
     /// <summary>

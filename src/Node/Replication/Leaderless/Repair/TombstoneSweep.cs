@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
@@ -53,75 +54,90 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
         RejectRecordsFromBeforeLastPass();
 
-        // A ping spreads that minimum, and returns the time of the slowest clock; null if too few members respond. Rows
-        // count as expired by that time, so that one fast clock expires none early. Removing tombstones needs every
-        // member to respond. Freeing the values of expired rows needs only a majority.
+        // A ping spreads that minimum, and returns the time of the slowest clock; null if too few members respond.
         var anyTable = tables.First().Created;
         var timeOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
         var slowestClock = timeOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
-        var areAllReachable = timeOfAll is not null;
-
-        // The tombstones that this pass sends to every replica, so that the next one may remove them.
-        var fingerprints = new List<ulong>();
-        var remainingTombstones = 0L;
-        foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
+        var pass = new Pass(members, slowestClock) { AreAllReachable = timeOfAll is not null };
+        foreach (var table in tables)
         {
-            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            var replicaSet = services.ReplicasOf(partition);
-            // A placed partition is not swept while its table rejects requests, as until a restore has loaded its rows.
-            var rejectsRequests = services.CheckRequest(table, options: default) is not null;
-            var swept = new SweptPartition(members, partition, replicaSet, rejectsRequests);
-            var isStoredHere = replicaSet.LocalIndex >= 0;
-            var unscanned = StorageKeyRange.Of(partition);
-            while (isStoredHere && !unscanned.IsEmpty)
+            foreach (var partition in Partitions.Of(table))
             {
-                // Before the page is read, because the writes of its records must name the generation of that read.
-                var generation = services.Gossip.State.Generation;
-                // Without a majority, the local clock serves only to count the tombstones, and nothing is changed.
-                var now = slowestClock ?? services.Clock.Now;
-                var page = ReplicaPage.Read(replica, unscanned);
-                var dead = FindDeadRows(page, now);
-                if (slowestClock is not null)
-                {
-                    // This turns the expired rows into tombstones, in the local replica and in the list.
-                    await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
-                }
-
-                var countBeforePage = fingerprints.Count;
-                // This becomes null if the sweep of the page fails.
-                int? removed = 0;
-                if (areAllReachable)
-                {
-                    // Each tombstone is swept by only one of its replicas, on behalf of all.
-                    var share = dead.FindAll(swept.IsResponsibleFor);
-                    removed = await SweepPageAsync(swept, share, fingerprints, generation, stop).ConfigureAwait(false);
-                }
-
-                if (removed is null)
-                {
-                    // Some replica may lack this page's tombstones, so the next pass must not remove them. If all
-                    // members still respond, one has only rejected a request, and the sweep continues with the next
-                    // page. Otherwise this pass removes nothing more.
-                    fingerprints.RemoveRange(countBeforePage, fingerprints.Count - countBeforePage);
-                    areAllReachable =
-                        await PingAllAsync(members, table.Created, stop).ConfigureAwait(false) is not null;
-                }
-
-                remainingTombstones += dead.Count - (removed ?? 0);
-                unscanned = unscanned.After(page.Range);
-                await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+                await ScanPartitionAsync(pass, table, partition, stop).ConfigureAwait(false);
             }
         }
 
-        Volatile.Write(ref _remainingTombstones, remainingTombstones);
-        if (areAllReachable)
+        Volatile.Write(ref _remainingTombstones, pass.RemainingTombstones);
+        if (pass.AreAllReachable)
         {
-            fingerprints.Sort();
+            pass.Fingerprints.Sort();
             // Start a generation even without tombstones, because generations also reveal rollbacks: Gossip treats a
             // folder whose generation is below the minimum as rolled back.
             var isStarted = await StartGenerationAsync(members, anyTable, stop).ConfigureAwait(false);
-            _lastPassFingerprints = isStarted ? fingerprints : [];
+            _lastPassFingerprints = isStarted ? pass.Fingerprints : [];
         }
+    }
+
+    /// <summary>Finds a partition's deleted and expired rows in this replica, page by page, and sweeps them.</summary>
+    private async Task ScanPartitionAsync(Pass pass, Table table, long partition, CancellationToken stop)
+    {
+        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+        var replicaSet = services.ReplicasOf(partition);
+        // A placed partition is not swept while its table rejects requests, as until a restore has loaded its rows.
+        var rejectsRequests = services.CheckRequest(table, options: default) is not null;
+        var swept = new SweptPartition(pass.Members, partition, replicaSet, rejectsRequests);
+        var isStoredHere = replicaSet.LocalIndex >= 0;
+        var unscanned = StorageKeyRange.Of(partition);
+        while (isStoredHere && !unscanned.IsEmpty)
+        {
+            // Before the page is read, because the writes of its records must name the generation of that read.
+            var generation = services.Gossip.State.Generation;
+            // Without a majority, the local clock serves only to count the tombstones, and nothing is changed.
+            var now = pass.SlowestClock ?? services.Clock.Now;
+            var page = ReplicaPage.Read(replica, unscanned);
+            var dead = FindDeadRows(page, now);
+            if (pass.SlowestClock is not null)
+            {
+                // This turns the expired rows into tombstones, in the local replica and in the list.
+                await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
+            }
+
+            var removed = pass.AreAllReachable
+                ? await SweepOwnShareAsync(pass, table, swept, dead, generation, stop).ConfigureAwait(false)
+                : 0;
+            pass.RemainingTombstones += dead.Count - removed;
+            unscanned = unscanned.After(page.Range);
+            await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Sweeps those of a page's tombstones that this node is responsible for: each is swept by only one of its
+    /// replicas, on behalf of all. Returns how many it has removed.
+    /// </summary>
+    private async Task<int> SweepOwnShareAsync(
+        Pass pass,
+        Table table,
+        SweptPartition swept,
+        List<StoredReplicaRow> dead,
+        long generation,
+        CancellationToken stop
+    )
+    {
+        var fingerprints = pass.Fingerprints;
+        var countBeforePage = fingerprints.Count;
+        var share = dead.FindAll(swept.IsResponsibleFor);
+        if (await SweepPageAsync(swept, share, fingerprints, generation, stop).ConfigureAwait(false) is { } removed)
+        {
+            return removed;
+        }
+
+        // The sweep has failed. Some replica may lack this page's tombstones, so the next pass must not remove them.
+        fingerprints.RemoveRange(countBeforePage, fingerprints.Count - countBeforePage);
+
+        // If all members still respond, one has only rejected a request, and the pass continues with the next page.
+        pass.AreAllReachable = await PingAllAsync(pass.Members, table.Created, stop).ConfigureAwait(false) is not null;
+        return 0;
     }
 
     /// <summary>
@@ -210,6 +226,30 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             return null;
         }
 
+        var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, generation);
+
+        // A new write must be later than the removed tombstones, or it would lose on a replica that still has one. So
+        // first raise the floor, above which all new writes are stamped.
+        services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
+        return await SendToReplicasAsync(swept, requests, stop).ConfigureAwait(false) is null
+            ? null
+            : requests.Count(request => request.Kind == ReplicaRequestKind.Forget);
+    }
+
+    /// <summary>
+    /// Decides for each tombstone whether it is removed now, or sent to all replicas so that the next pass may remove
+    /// it. It adds the latter to <paramref name="fingerprints"/>.
+    /// </summary>
+    /// <returns>The requests for all replicas, and the time of the latest tombstone that they remove.</returns>
+    private (List<ReplicaRequest> Requests, long LatestRemovedTime) ChooseRequests(
+        SweptPartition swept,
+        List<StoredReplicaRow> dead,
+        List<ReplicaResponse[]> responses,
+        bool mayRemove,
+        List<ulong> fingerprints,
+        long generation
+    )
+    {
         var requests = new List<ReplicaRequest>();
         var latestRemovedTime = 0L;
         foreach (var (at, row) in dead.Index())
@@ -241,12 +281,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             }
         }
 
-        // A new write must be later than the removed tombstones, or it would lose on a replica that still has one. So
-        // first raise the floor, above which all new writes are stamped.
-        services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
-        return await SendToReplicasAsync(swept, requests, stop).ConfigureAwait(false) is null
-            ? null
-            : requests.Count(request => request.Kind == ReplicaRequestKind.Forget);
+        return (requests, latestRemovedTime);
     }
 
     private bool WasSentByLastPass(SweptPartition swept, StoredReplicaRow row) =>
@@ -261,4 +296,21 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
     private static ReplicaRequest RemoveIfUnchanged(StoredReplicaRow row) =>
         new(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), Record: default);
+
+    /// <summary>The state of one pass over all tables.</summary>
+    /// <param name="Members">The members at its start.</param>
+    /// <param name="SlowestClock">
+    /// The time by which rows count as expired, so that one fast clock expires none early. It is null if no majority
+    /// has responded, and the pass then only counts tombstones.
+    /// </param>
+    private sealed record Pass(ReplicaNodes Members, long? SlowestClock)
+    {
+        /// <summary>Whether every member has responded so far. Otherwise it sends and removes no tombstones.</summary>
+        public bool AreAllReachable { get; set; }
+
+        /// <summary>The tombstones that it has sent to every replica, so that the next pass may remove them.</summary>
+        public List<ulong> Fingerprints { get; } = [];
+
+        public long RemainingTombstones { get; set; }
+    }
 }

@@ -32,23 +32,33 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
         {
             if (!IsPending(members))
             {
-                // Two steps, in this order. First publish the change, so that every write from now on sees it. Only
-                // then take the time from which comparisons count, so that they include all writes that did not see it.
-                // A write that sees it and stays only on this disk calls Reset. In between, ComparedSince is
-                // long.MaxValue, so no comparison counts.
-                _pending = new PendingChange(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
-                _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
-                foreach (var node in members.Others)
-                {
-                    antiEntropy.RequestComparison(node);
-                }
+                Start(members);
             }
 
             _pending = _pending! with { RequestedAt = services.Time.GetTimestamp() };
+
+            // A learner has no index among the voters.
             var gainsVote = members.LocalIndex < 0;
             return gainsVote
                 ? antiEntropy.IsCaughtUp(members)
                 : antiEntropy.HasDelivered(members, _pending.ComparedSince);
+        }
+    }
+
+    /// <summary>
+    /// Requests new comparisons with all other voters, which exchange the rows. Only comparisons that start from now on
+    /// prove that this node has delivered its rows. Called under the lock.
+    /// </summary>
+    private void Start(ReplicaNodes members)
+    {
+        // While the change is pending, a write that stays only on this disk calls Reset. So publish the change first,
+        // with a time that lets no comparison count. A write that did not see it is then older than the time that is
+        // taken next, and the comparisons that count include it.
+        _pending = new PendingChange(members.Configuration, ComparedSince: long.MaxValue, services.Time.GetTimestamp());
+        _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
+        foreach (var node in members.Others)
+        {
+            antiEntropy.RequestComparison(node);
         }
     }
 

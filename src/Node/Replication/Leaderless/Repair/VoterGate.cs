@@ -12,6 +12,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// change.</item>
 /// </list>
 /// </summary>
+/// <remarks>
+/// The second condition is needed because the majorities before and after one change overlap, but those across two
+/// changes need not. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be
+/// a majority without it.
+/// </remarks>
 internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {
     private const string Advice = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
@@ -40,46 +45,24 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         var newestTable = services.Tables.FullyReplicated.Max(table => table.Created);
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        // This request makes the node fetch or deliver its rows, and is rejected until that is done. A dead node can't
-        // be waited for.
-        var nodeReady = isAlive
-            ? PollUntilAsync(
-                node,
-                ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newestTable),
-                limit.Token
-            )
-            : Task.FromResult(true);
 
-        // The majorities before and after one change of the voters overlap, but those across two changes need not. So
-        // before the next change, a majority of the remaining voters must have all that was acknowledged before the
-        // last one. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be a
-        // majority without it.
-        var caughtUp = 0;
-        var majority = (staying.Length / 2) + 1;
+        // Both conditions are polled at the same time. This request makes the node fetch or deliver its rows, and is
+        // rejected until that is done. A dead node can't be waited for.
+        var prepare = ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newestTable);
+        var nodeReady = isAlive ? PollUntilAsync(node, prepare, limit.Token) : Task.FromResult(true);
         var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newestTable);
-        var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
-        await foreach (var response in Task.WhenEach(responses))
-        {
-            if (await response.ConfigureAwait(false))
-            {
-                caughtUp++;
-            }
+        var voterPolls = staying.Select(voter => PollUntilAsync(voter, query, limit.Token)).ToList();
 
-            if (caughtUp >= majority)
-            {
-                break;
-            }
-        }
-
+        var isMajorityCaughtUp = await WaitForMajorityAsync(voterPolls).ConfigureAwait(false);
         var isNodeReady = await nodeReady.ConfigureAwait(false);
         // Ends the remaining polls, which then return false.
         await limit.CancelAsync().ConfigureAwait(false);
-        if (caughtUp < majority)
+        if (!isMajorityCaughtUp)
         {
-            var areCaughtUp = await Task.WhenAll(responses).ConfigureAwait(false);
+            var areCaughtUp = await Task.WhenAll(voterPolls).ConfigureAwait(false);
+            var behind = string.Join(", ", staying.Where((_, index) => !areCaughtUp[index]));
             return "too few replicas of the tables without a leader are complete and compared since the "
-                + "members changed "
-                + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areCaughtUp[at]))}: {Advice}";
+                + $"members changed last, so this waits for {behind}: {Advice}";
         }
 
         if (!isAlive && members.Nodes.Contains(node))
@@ -90,6 +73,23 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         }
 
         return isNodeReady ? null : DescribeUnreadyNode(members, node);
+    }
+
+    /// <summary>Waits until a majority of the polls has returned true; false if all end before that.</summary>
+    private static async Task<bool> WaitForMajorityAsync(List<Task<bool>> polls)
+    {
+        var majority = (polls.Count / 2) + 1;
+        var succeeded = 0;
+        await foreach (var poll in Task.WhenEach(polls))
+        {
+            succeeded += await poll.ConfigureAwait(false) ? 1 : 0;
+            if (succeeded >= majority)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>
@@ -115,10 +115,10 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         // A learner may have been a voter, and have the only copy of a write with w=1. LearnerDelivery sends its rows
         // to the voters in the background, and its reply to a ping says whether that is still pending.
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
-        return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows)
-            .ConfigureAwait(false)
-            ? null
-            : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
+        var hasDelivered = await PollUntilAsync(node, ping, limit.Token, HasDelivered).ConfigureAwait(false);
+        return hasDelivered ? null : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
+
+        static bool HasDelivered(ReplicaResponse response) => !PingReply.Of(response).HasUndeliveredRows;
     }
 
     /// <summary>
