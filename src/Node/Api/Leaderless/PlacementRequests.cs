@@ -16,32 +16,50 @@ internal static class PlacementRequests
     /// <summary>Responds with a table's placement. If no leader can confirm it, this node's view is used.</summary>
     public static async ValueTask ReportAsync(RequestContext request, string name, bool includesLayout)
     {
-        var problem = RequestAccess.CheckRight(request, Right.Read);
-        var table = problem is null ? await RequestRouter.FindNewestAsync(request, name) : null;
-        problem ??= CheckPlaced(name, table);
-        var report = problem is null
-            ? await request.Node.Leaderless!.Placement.ReportAsync(table!, request.Aborted)
-            : null;
+        if (RequestAccess.CheckRight(request, Right.Read) is { } forbidden)
+        {
+            await request.RespondAsync(new Result.Rejected(forbidden));
+            return;
+        }
+
+        var table = await RequestRouter.FindNewestAsync(request, name);
+        if (CheckPlaced(name, table) is { } problem)
+        {
+            await request.RespondAsync(new Result.Rejected(problem));
+            return;
+        }
+
+        // There is no report if the table was dropped meanwhile.
+        var report = await request.Node.Leaderless!.Placement.ReportAsync(table!, request.Aborted);
         await request.RespondAsync(
             report is not null
                 ? new Result.PlacementFound(report, includesLayout)
-                : new Result.Rejected(problem ?? TableChecks.Absent(name))
+                : new Result.Rejected(TableChecks.Absent(name))
         );
     }
 
     /// <summary>Responds with the owners of a row's partition, as this node knows them.</summary>
     public static async ValueTask LocateAsync(RequestContext request, string name, byte[] key)
     {
-        var problem = RequestAccess.CheckKeys(request, TouchedKeys.Row(name, key, writes: false));
-        var table = problem is null
-            // Query the leader only if this node does not know the table, which may have just been created.
-            ? RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)
-            : null;
-        problem ??= CheckPlaced(name, table);
+        if (RequestAccess.CheckKeys(request, TouchedKeys.Row(name, key, writes: false)) is { } forbidden)
+        {
+            await request.RespondAsync(new Result.Rejected(forbidden));
+            return;
+        }
+
+        // Query the leader only if this node does not know the table, which may have just been created.
+        var table = RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name);
+        if (CheckPlaced(name, table) is { } problem)
+        {
+            await request.RespondAsync(new Result.Rejected(problem));
+            return;
+        }
+
+        // Locate finds nothing if the table was dropped meanwhile.
         await request.RespondAsync(
-            problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
+            request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
                 ? new Result.HoldersFound(found.Partition, found.Layout, found.StandIns)
-                : new Result.Rejected(problem ?? TableChecks.Absent(name))
+                : new Result.Rejected(TableChecks.Absent(name))
         );
     }
 
@@ -154,25 +172,28 @@ internal static class PlacementRequests
         Func<Placement, CancellationToken, Task<Result?>> decide
     )
     {
-        var problem =
-            RequestAccess.CheckRight(request, Right.Admin)
-            ?? (
-                request.Node.Leaderless is null
-                    ? new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
-                    : null
+        if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
+        {
+            return request.RejectAsync(forbidden);
+        }
+
+        if (request.Node.Leaderless is null)
+        {
+            return request.RejectAsync(
+                new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
             );
-        return problem is not null
-            ? request.RejectAsync(problem)
-            : LeaderPath.RunAsync(
-                request,
-                async (_, cancellation) =>
-                    // A new leader may not yet have applied what its predecessor acknowledged, so first wait as for a
-                    // linearizable read.
-                    await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
-                        ? await decide(request.Node.Leaderless!.Placement, cancellation)
-                        : null,
-                body
-            );
+        }
+
+        return LeaderPath.RunAsync(
+            request,
+            async (_, cancellation) =>
+                // A new leader may not yet have applied what its predecessor acknowledged, so first wait as for a
+                // linearizable read.
+                await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
+                    ? await decide(request.Node.Leaderless!.Placement, cancellation)
+                    : null,
+            body
+        );
     }
 
     // A null proposal means that nothing had to be written. A null result has the request sent to the new leader.
@@ -184,6 +205,7 @@ internal static class PlacementRequests
             _ => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
         };
 
+    // The error for a table that is missing or not placed; otherwise null.
     private static Problem? CheckPlaced(string name, Table? table) =>
         table switch
         {

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-// Changes a row's TTL without writing its value. It is the only request for such a row that can need a leader: once, to
-// raise the cluster's state version.
+// The class serves the requests for one row of a table without a leader. This part changes a row's TTL without writing
+// its value. Nodes of older releases can't read such a change. So the first one in a cluster needs a leader, which
+// raises the state version: the newest format that all members can read.
 internal static partial class ReplicaRowRequests
 {
     /// <summary>
@@ -39,23 +40,16 @@ internal static partial class ReplicaRowRequests
             return;
         }
 
-        var outcome = await request.Node.Leaderless!.Rows.MoveExpiryAsync(
-            table,
-            key,
-            ttl,
-            WithAttempt(request, table, key, retry, options) with
-            {
-                RewritesRecord = true,
-            },
-            retry,
-            deadline.Token
-        );
+        // The row's whole record is stored again, which counts against the caller's limits.
+        var rows = request.Node.Leaderless!.Rows;
+        options = WithAttemptAndMeter(request, table, key, retry, options) with { RewritesRecord = true };
+        var outcome = await rows.MoveExpiryAsync(table, key, ttl, options, retry, deadline.Token);
         await request.RespondAsync(ResultOf(table, outcome, retry));
     }
 
     /// <summary>
-    /// Older nodes can't read a changed expiry. So this proposes a no-op entry in the newer format, which the leader
-    /// accepts only if no such node is a member.
+    /// Raises the state version, if it is too low, by proposing an entry in the newer format that changes nothing. The
+    /// leader accepts it only if no older node is a member.
     /// </summary>
     /// <returns>
     /// The response, if the request is rejected or the leader has served it; null if the caller should continue.
@@ -68,6 +62,7 @@ internal static partial class ReplicaRowRequests
             return null;
         }
 
+        // Any transaction that only reads will do.
         var noOp = Transaction.Of(
             new Operation.Range(SystemTables.Tables, Start: default, End: default, Limit: 1, KeysOnly: true)
         );

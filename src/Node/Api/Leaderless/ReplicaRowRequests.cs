@@ -35,7 +35,12 @@ internal static partial class ReplicaRowRequests
         }
 
         using var deadline = request.StartDeadline();
-        var metered = options with { Meter = request };
+
+        // The meter charges the record that is read to the caller's limits.
+        var metered = options with
+        {
+            Meter = request,
+        };
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, metered, deadline.Token);
         if (outcome is not RowOutcome.Found found)
         {
@@ -71,12 +76,7 @@ internal static partial class ReplicaRowRequests
             return request.RejectAsync(ReplicaRejections.RetryWithGeneratedKey());
         }
 
-        // With a context (the header Raft-Resolve), a put adds its difference to each sum column, so a duplicate would
-        // count twice.
-        var addsToSums =
-            request.Options.Replicas?.Resolve is not null
-            && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (addsToSums && CheckIdempotencyKey(request, retry) is { } rejected)
+        if (PutAddsToSums(request, table) && CheckIdempotencyKey(request, retry) is { } rejected)
         {
             return request.RejectAsync(rejected);
         }
@@ -160,9 +160,16 @@ internal static partial class ReplicaRowRequests
     /// Returns the error for options that can't be combined with these steps; null if there is none. An addition to a
     /// sum can't rely on an idempotency key, and no step takes a context.
     /// </summary>
-    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry) =>
-        (steps.Exists(static step => step.Kind == StepKind.Add) ? CheckIdempotencyKey(request, retry) : null)
-        ?? ReplicaRejections.OfContext(request);
+    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry)
+    {
+        var addsToSums = steps.Exists(static step => step.Kind == StepKind.Add);
+        if (addsToSums && CheckIdempotencyKey(request, retry) is { } problem)
+        {
+            return problem;
+        }
+
+        return ReplicaRejections.OfContext(request);
+    }
 
     /// <summary>Builds the write that applies the steps.</summary>
     public static RequestedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
@@ -192,14 +199,24 @@ internal static partial class ReplicaRowRequests
         using var deadline = request.StartDeadline();
         var rows = request.Node.Leaderless!.Rows;
         var prepared = WithRequestOptions(request, table, write);
-        var attempt = WithAttempt(request, table, key, write.Retry, options) with
+
+        // Unless the newest version simply replaces the row, the write stores the row's other content again.
+        options = WithAttemptAndMeter(request, table, key, write.Retry, options) with
         {
             RewritesRecord = table.Definition.Conflicts != ConflictRule.Newest,
         };
         return WriteThrottle.IsNeeded(request, prepared.Length)
-            ? await WriteWithPermitAsync(request, table, key, prepared, attempt, deadline)
-            : await rows.WriteAsync(table, key, prepared, attempt, deadline.Token);
+            ? await WriteWithPermitAsync(request, table, key, prepared, options, deadline)
+            : await rows.WriteAsync(table, key, prepared, options, deadline.Token);
     }
+
+    /// <summary>
+    /// Whether a duplicate of a put would count twice. With a context (the header <c>Raft-Resolve</c>), a put adds to
+    /// each sum column the difference between its value and the one that the client has read.
+    /// </summary>
+    private static bool PutAddsToSums(RequestContext request, Table table) =>
+        request.Options.Replicas?.Resolve is not null
+        && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
 
     private static ValueTask<RowOutcome> WriteWithPermitAsync(
         RequestContext request,
@@ -244,7 +261,8 @@ internal static partial class ReplicaRowRequests
             );
 
     // Identifies this attempt of the write by its idempotency key, so that it does nothing once its client has retried.
-    private static RowOptions WithAttempt(
+    // Also has the record that it reads charged to the caller's limits.
+    private static RowOptions WithAttemptAndMeter(
         RequestContext request,
         Table table,
         byte[] key,

@@ -19,6 +19,7 @@ internal sealed class ReplicaScan(
     /// <summary>After skipping this many deleted and expired rows, the response ends before its limit.</summary>
     private const long MaxSkipped = 10_000;
 
+    /// <summary>Gives a stored row the columns that the table has now, for the filter.</summary>
     private readonly RowShape _shape = new(table.Definition);
     private RowPage? _page;
     private byte[]? _lastKey;
@@ -42,12 +43,7 @@ internal sealed class ReplicaScan(
         RowFilter? filter = null;
         var problem =
             RequestAccess.CheckRead(request, table.Name, query.Range)
-            ?? (query.Revision is null ? null : ReplicaRejections.NoHistory())
-            ?? (
-                request.Options.Condition is { } header
-                    ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
-                    : null
-            )
+            ?? RejectUnsupportedOptions(request, query)
             ?? BindFilter(query, table, out filter);
         var scan = new ReplicaScan(request, table, query, options, filter);
         problem ??= await scan.FetchAsync();
@@ -63,11 +59,12 @@ internal sealed class ReplicaScan(
     public async ValueTask<Problem?> FetchAsync()
     {
         using var deadline = request.StartDeadline();
+
+        // Rest is the key range that is left: after the previous page, or at first after the client's token.
+        var remaining = _page?.Rest ?? query.Rest;
         (_page, var rejection) = await request.Node.Leaderless!.Pages.ReadAsync(
             table,
-            // Rest is the key range that is left: after the previous page, or at first after the client's token.
-            _page?.Rest
-                ?? query.Rest,
+            remaining,
             query.Descending,
             options,
             deadline.Token
@@ -158,6 +155,20 @@ internal sealed class ReplicaScan(
         return bytes;
     }
 
+    /// <summary>Rejects a read at an earlier revision, and a condition such as <c>If-Match</c>.</summary>
+    private static Problem? RejectUnsupportedOptions(RequestContext request, RangeQuery query)
+    {
+        if (query.Revision is not null)
+        {
+            return ReplicaRejections.NoHistory();
+        }
+
+        return request.Options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+            : null;
+    }
+
+    /// <summary>Builds the filter from the query's <c>where</c> clauses; returns their error, or null.</summary>
     private static Problem? BindFilter(RangeQuery query, Table table, out RowFilter? filter)
     {
         filter = null;

@@ -40,16 +40,14 @@ internal static class ReplicaTableRequests
             Right.Admin,
             name,
             async (node, table) =>
-                // The table may turn out to be placed only now, if this node did not know it above. It is then only
-                // compared.
-                new Result.ReplicasCompared(
-                    name,
-                    await (
-                        acceptsLoss && !Partitions.IsPlaced(table)
-                            ? node.Admin.AcceptLossAsync(table, request.Aborted)
-                            : node.Admin.CompareAsync(table, request.Aborted)
-                    )
-                )
+            {
+                // A table that this node did not know above may turn out to be placed. It is then only compared.
+                var comparisons =
+                    acceptsLoss && !Partitions.IsPlaced(table)
+                        ? await node.Admin.AcceptLossAsync(table, request.Aborted)
+                        : await node.Admin.CompareAsync(table, request.Aborted);
+                return new Result.ReplicasCompared(name, comparisons);
+            }
         );
     }
 
@@ -71,19 +69,25 @@ internal static class ReplicaTableRequests
 
         // If this node knows no such table without a leader, it may have just been created. So catch up with the
         // leader, and look again.
-        await request.RespondAsync(
-            (RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
-            {
-                null => new Result.Rejected(TableChecks.Absent(name)),
-                { Definition.Leaderless: null } => new Result.Rejected(
-                    Problem.Malformed(
-                        "table",
-                        $"{name} has a leader, whose log makes all replicas the same: "
-                            + $"only tables without one have replicas that can differ"
-                    )
-                ),
-                var table => await act(request.Node.Leaderless!, table),
-            }
-        );
+        var table = RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name);
+        if (table is null)
+        {
+            await request.RespondAsync(new Result.Rejected(TableChecks.Absent(name)));
+        }
+        else if (table.Definition.Leaderless is null)
+        {
+            await request.RespondAsync(new Result.Rejected(HasLeader(name)));
+        }
+        else
+        {
+            await request.RespondAsync(await act(request.Node.Leaderless!, table));
+        }
     }
+
+    private static Problem HasLeader(string name) =>
+        Problem.Malformed(
+            "table",
+            $"{name} has a leader, whose log makes all replicas the same: "
+                + "only tables without one have replicas that can differ"
+        );
 }

@@ -14,6 +14,7 @@ internal static class ReplicaTransaction
     /// <summary>Returns the table if the transaction is of this kind; otherwise null.</summary>
     public static Table? TableOf(RequestContext request, TransactionInput input)
     {
+        // It must have no conditions and no else branch, and start with an addition, which names the row.
         if (input is not { If: [], Else: [], Then: [{ Parsed: Operation.Add first }, ..] })
         {
             return null;
@@ -37,12 +38,9 @@ internal static class ReplicaTransaction
         RetryInfo? retry
     )
     {
-        var adds = input.Then.Select(static one => (Operation.Add)one.Parsed).ToList();
+        var adds = input.Then.Select(static operation => (Operation.Add)operation.Parsed).ToList();
         var steps = adds.ConvertAll(static add => new RowStep(StepKind.Add, add.Column ?? "", add.Amount));
-        var inputError = steps
-            .Select((step, at) => RowSteps.Check(table.Definition, step)?.In(input.Then[at].Path))
-            .OfType<ValidationError>()
-            .FirstOrDefault();
+        var inputError = FindInvalidStep(table, steps, input);
         RowOptions options = default;
         var problem =
             RequestAccess.CheckTransaction(request, input)
@@ -63,23 +61,46 @@ internal static class ReplicaTransaction
 
         var write = ReplicaRowRequests.BuildWrite(request, table, steps) with { Retry = retry };
         var outcome = await ReplicaRowRequests.WriteAsync(request, table, adds[0].Key.ToArray(), write, options);
-        // Sums has the new value of the column after each addition.
-        await request.RespondAsync(
-            outcome is RowOutcome.Written { Sums: { } sums, Row.Version: var version }
-                ? new Result.Transacted(
-                    input,
-                    new Outcome.Transacted(
-                        request.Node.Store.Applied.Revision,
-                        Succeeded: true,
-                        [.. sums.Select(sum => new OperationResult.Added(sum, version))]
-                    )
-                )
-                : new Result.Rejected(ReplicaRejections.Of(outcome))
+        await request.RespondAsync(ResultOf(request, input, outcome));
+    }
+
+    /// <summary>The error of the first invalid step, with the JSON path of its operation; null for none.</summary>
+    private static ValidationError? FindInvalidStep(Table table, List<RowStep> steps, TransactionInput input)
+    {
+        for (var index = 0; index < steps.Count; index++)
+        {
+            if (RowSteps.Check(table.Definition, steps[index]) is { } error)
+            {
+                return error.In(input.Then[index].Path);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Converts the write's outcome. Its <c>Sums</c> has the column's new value after each addition.</summary>
+    private static Result ResultOf(RequestContext request, TransactionInput input, RowOutcome outcome)
+    {
+        if (outcome is not RowOutcome.Written { Sums: { } sums } written)
+        {
+            return new Result.Rejected(ReplicaRejections.Of(outcome));
+        }
+
+        var version = written.Row.Version;
+        return new Result.Transacted(
+            input,
+            new Outcome.Transacted(
+                request.Node.Store.Applied.Revision,
+                Succeeded: true,
+                [.. sums.Select(sum => new OperationResult.Added(sum, version))]
+            )
         );
     }
 
     private static bool AllAddToRowOf(Operation.Add first, TransactionInput input) =>
-        input.Then.All(one =>
-            one.Parsed is Operation.Add add && add.Table == first.Table && add.Key.Span.SequenceEqual(first.Key.Span)
+        input.Then.All(operation =>
+            operation.Parsed is Operation.Add add
+            && add.Table == first.Table
+            && add.Key.Span.SequenceEqual(first.Key.Span)
         );
 }

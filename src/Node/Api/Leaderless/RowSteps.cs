@@ -8,7 +8,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Reads the changes of a merged row: a merge patch, or a list of steps.
+/// Parses and checks the body of a <c>PATCH</c> to a table without a leader whose columns merge concurrent writes. The
+/// body is a JSON merge patch, or a list of steps that each change single columns:
 /// <code>
 /// [{"op":"add","column":"stock","by":-1},{"op":"addElement","column":"tags","value":"sale"},
 ///  {"op":"patch","value":{…}}]
@@ -104,7 +105,9 @@ internal static class RowSteps
     private static void WriteEmptyValues(Utf8JsonWriter json, TableDefinition definition)
     {
         json.WriteStartObject();
-        var columns = definition.Columns.Where(static one => one is { Default: null, Merge: not ColumnRule.Newest });
+        var columns = definition.Columns.Where(static column =>
+            column is { Default: null, Merge: not ColumnRule.Newest }
+        );
         foreach (var column in columns)
         {
             json.WritePropertyName(column.Utf8Name);
@@ -123,10 +126,11 @@ internal static class RowSteps
 
     private static ValidationError? ReadStep(TableDefinition definition, ObjectReader reader, out RowStep step)
     {
+        // The reader does not throw. It keeps its first error in Fault, and End adds one for an unknown member.
         step = default;
         var name = reader.Text("op");
-        var at = Array.IndexOf(Names, name);
-        if (at < 0)
+        var nameIndex = Array.IndexOf(Names, name);
+        if (nameIndex < 0)
         {
             return reader.Fault
                 ?? new ValidationError(
@@ -135,7 +139,7 @@ internal static class RowSteps
                 );
         }
 
-        var kind = (StepKind)at;
+        var kind = (StepKind)nameIndex;
         var column = kind == StepKind.Patch ? "" : reader.Text("column");
         var value = kind == StepKind.Add ? reader.Optional("by") : reader.Required("value");
         reader.End();

@@ -17,6 +17,11 @@ namespace RaftCluster.Node.Http.Leaderless;
 /// Each step of a <c>??</c> chain parses one part of the request, and returns its error or null. <c>TakeN</c> reads the
 /// number of replicas that the client expects the table to have. <c>ReserveForDefaults</c> reserves memory for the
 /// column defaults that a write may add.
+/// <para>
+/// In a placed table, a write may have to go through a member that stores the row. <c>OwnerForwarding.TryAsync</c>
+/// returns true if it has handed the request to one, and has sent the response. The API layer passes every other
+/// successful result back to one of the <c>WriteResponseAsync</c> methods.
+/// </para>
 /// </remarks>
 internal static class LeaderlessRowEndpoint
 {
@@ -66,27 +71,15 @@ internal static class LeaderlessRowEndpoint
 
         using (request)
         {
-            // In a placed table, a write may have to go through a member that stores the row. True means that it was
-            // forwarded or redirected, and the response is sent.
-            if (problem is null && await OwnerForwarding.TryAsync(call, table, key, request!.Body))
+            if (problem is not null)
             {
-                return;
+                await call.RejectAsync(problem);
             }
-
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : ReplicaRowRequests.PutAsync(
-                        call,
-                        table,
-                        key,
-                        request!.Json,
-                        ttl,
-                        ReplicaParameters.RetryInfoOf(call),
-                        options,
-                        isImport
-                    )
-            );
+            else if (!await OwnerForwarding.TryAsync(call, table, key, request!.Body))
+            {
+                var retry = ReplicaParameters.RetryInfoOf(call);
+                await ReplicaRowRequests.PutAsync(call, table, key, request.Json, ttl, retry, options, isImport);
+            }
         }
     }
 
@@ -141,26 +134,13 @@ internal static class LeaderlessRowEndpoint
             }
             else if (request is null || (ttl is not null && IsEmptyObject(request.Json)))
             {
-                await ReplicaRowRequests.MoveExpiryAsync(
-                    call,
-                    table,
-                    key,
-                    ttl,
-                    ReplicaParameters.RetryInfoOf(call),
-                    options
-                );
+                var retry = ReplicaParameters.RetryInfoOf(call);
+                await ReplicaRowRequests.MoveExpiryAsync(call, table, key, ttl, retry, options);
             }
             else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
             {
-                await ReplicaRowRequests.PatchAsync(
-                    call,
-                    table,
-                    key,
-                    request.Json,
-                    ttl,
-                    ReplicaParameters.RetryInfoOf(call),
-                    options
-                );
+                var retry = ReplicaParameters.RetryInfoOf(call);
+                await ReplicaRowRequests.PatchAsync(call, table, key, request.Json, ttl, retry, options);
             }
         }
     }
@@ -169,18 +149,12 @@ internal static class LeaderlessRowEndpoint
     {
         var (table, found) = result;
         var row = found.Row;
-        // This sets the status and the entity tag, and returns true if no body is to follow.
-        if (
-            Conditional.SetHeaders(
-                call,
-                row.Revision,
-                row.Version,
-                call.Api.Store.Applied.Revision,
-                // Never respond with 304: concurrent writes may have the same time, which is the entity tag, and a
-                // merge may add what is older than the last write.
-                mayBeUnchanged: false
-            )
-        )
+
+        // This sets the status and the entity tag, which is the time of the last write. It never responds with 304:
+        // concurrent writes may have the same time, and a merge may add what is older than the last write.
+        var revision = call.Api.Store.Applied.Revision;
+        var hasNoBody = Conditional.SetHeaders(call, row.Revision, row.Version, revision, mayBeUnchanged: false);
+        if (hasNoBody)
         {
             return default;
         }
@@ -221,8 +195,8 @@ internal static class LeaderlessRowEndpoint
     {
         var written = result.Outcome;
         var row = written.Row;
-        var status =
-            row.Version == 1 && !written.IsExpiryChange ? StatusCodes.Status201Created : StatusCodes.Status200OK;
+        var isNewRow = row.Version == 1 && !written.IsExpiryChange;
+        var status = isNewRow ? StatusCodes.Status201Created : StatusCodes.Status200OK;
         SetHeaders(call, status, written.Replicas, written.HadFullQuorums);
         if (row.Conflicts > 0)
         {
@@ -236,17 +210,18 @@ internal static class LeaderlessRowEndpoint
             call.Response.Headers[HeaderNames.Context] = context;
         }
 
-        var key = "";
+        // Key is set only if this node has generated it.
+        var keyJson = "";
         if (result.Key is not null)
         {
             // A UUID: nothing in it needs an escape.
             call.Response.Headers.Location = $"/v1/tables/{result.Table}/rows/{result.Key}";
-            key = $",\"key\":\"{result.Key}\"";
+            keyJson = $",\"key\":\"{result.Key}\"";
         }
 
         return call.EndJsonAsync(
-            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{ExpiryJson(row)}"
-                + $"{SumsJson(written)}}}"
+            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{keyJson},\"created\":{row.Created}"
+                + $"{ExpiryJson(row)}{SumsJson(written)}}}"
         );
     }
 
@@ -268,14 +243,14 @@ internal static class LeaderlessRowEndpoint
         && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
     // The member "sums": the new totals of the sums that a patch added to. Its other steps have empty entries.
-    private static string SumsJson(RowOutcome.Written written) =>
-        written
+    private static string SumsJson(RowOutcome.Written written)
+    {
+        var sums = written
             .Sums?.Where(static sum => !sum.IsEmpty)
             .Select(static sum => Encoding.ASCII.GetString(sum.Span))
-            .ToList()
-            is [_, ..] sums
-            ? $",\"sums\":[{string.Join(',', sums)}]"
-            : "";
+            .ToList();
+        return sums is { Count: > 0 } ? $",\"sums\":[{string.Join(',', sums)}]" : "";
+    }
 
     private static void SetHeaders(Call call, int status, ReplicaCount replicas, bool hadFullQuorums)
     {

@@ -11,6 +11,11 @@ internal delegate ValueTask LeaderlessHandler(Call call, Table table);
 /// Dispatches a request for rows by the kind of its table: with a leader, without one, or shared with a home at another
 /// site.
 /// </summary>
+/// <remarks>
+/// This node's table definitions decide, but they may be behind: a table may have been created a moment ago. So in two
+/// cases it first fetches the newest definition. The request has an option such as <c>w=2</c> although the table is not
+/// known to be without a leader, or the table is unknown and the request's form depends on its kind.
+/// </remarks>
 internal static class TableDispatch
 {
     /// <summary>Builds a handler that chooses by the table in the path.</summary>
@@ -18,19 +23,7 @@ internal static class TableDispatch
     /// <param name="leaderless">The handler for tables without a leader.</param>
     public static Handler Table(Handler leader, LeaderlessHandler leaderless)
     {
-        // Serves the request in this cluster, if the table is not known to be without a leader. This node's definitions
-        // may be behind, so it looks up the newest one where the request suggests such a table.
-        Handler local = call =>
-        {
-            if (FirstLeaderlessOption(call) is not null)
-            {
-                return DispatchWithLeaderlessOptionAsync(call, leaderless);
-            }
-
-            return UnknownTable(call) is { } name
-                ? DispatchByNewestDefinitionAsync(call, name, leader, leaderless)
-                : leader(call);
-        };
+        Handler local = call => DispatchInThisClusterAsync(call, leader, leaderless);
         return call =>
         {
             if (FindLeaderless(call) is { } table)
@@ -54,6 +47,19 @@ internal static class TableDispatch
             )
             : null;
 
+    /// <summary>Serves a request in this cluster, for a table that is not known to be without a leader.</summary>
+    private static ValueTask DispatchInThisClusterAsync(Call call, Handler leader, LeaderlessHandler leaderless)
+    {
+        if (FirstLeaderlessOption(call) is not null)
+        {
+            return DispatchWithLeaderlessOptionAsync(call, leaderless);
+        }
+
+        return UnknownTable(call) is { } name
+            ? DispatchByNewestDefinitionAsync(call, name, leader, leaderless)
+            : leader(call);
+    }
+
     private static bool HasValidTableName(Call call, out string name) => TablePath.Read(call, out name) is null;
 
     /// <summary>The name of the request's first option for tables without a leader; null if it has none.</summary>
@@ -64,26 +70,29 @@ internal static class TableDispatch
     /// The table of a patch or of a write with a ttl, if this node does not know it. It may have been created a moment
     /// ago, and the kinds of tables take different forms of these requests.
     /// </summary>
-    private static string? UnknownTable(Call call) =>
-        (HttpMethods.IsPatch(call.Method) || call.Query.Has("ttl"))
-        && HasValidTableName(call, out var name)
-        // Only kv has no objects as rows, and it always exists.
-        && TableNames.HasObjects(name)
-        && RequestRouter.Find(call.Api, name) is null
-            ? name
-            : null;
+    private static string? UnknownTable(Call call)
+    {
+        var dependsOnKindOfTable = HttpMethods.IsPatch(call.Method) || call.Query.Has("ttl");
+        if (!dependsOnKindOfTable || !HasValidTableName(call, out var name))
+        {
+            return null;
+        }
+
+        // The built-in table kv always exists. It is the only one whose rows are no objects.
+        var isBuiltIn = !TableNames.HasObjects(name);
+        return !isBuiltIn && RequestRouter.Find(call.Api, name) is null ? name : null;
+    }
 
     private static async ValueTask DispatchByNewestDefinitionAsync(
         Call call,
         string name,
         Handler leader,
         LeaderlessHandler leaderless
-    ) =>
-        await (
-            await RequestRouter.FindNewestAsync(call, name) is { Definition.Leaderless: not null } table
-                ? leaderless(call, table)
-                : leader(call)
-        );
+    )
+    {
+        var table = await RequestRouter.FindNewestAsync(call, name);
+        await (table is { Definition.Leaderless: not null } ? leaderless(call, table) : leader(call));
+    }
 
     /// <summary>The table in the path, when it has no leader as far as this node knows.</summary>
     private static Table? FindLeaderless(Call call) =>
@@ -103,18 +112,29 @@ internal static class TableDispatch
             return;
         }
 
-        var newest = await RequestRouter.FindNewestAsync(call, name);
-        await (
-            newest switch
-            {
-                null => call.RejectAsync(TableChecks.Absent(name)),
-                { Definition.Leaderless: not null } table => leaderless(call, table),
-                // A shared table has conflicts too, so it accepts conflicts=true (which leaves Replicas null) and
-                // Raft-Resolve.
-                { Definition.Sites.IsEmpty: false } shared
-                    when call.Options.Replicas is null or { Resolve: not null } => SharedRow.RespondAsync(call, shared),
-                _ => call.RejectAsync(Reject(call)!),
-            }
-        );
+        var table = await RequestRouter.FindNewestAsync(call, name);
+        if (table is null)
+        {
+            await call.RejectAsync(TableChecks.Absent(name));
+        }
+        else if (table.Definition.Leaderless is not null)
+        {
+            await leaderless(call, table);
+        }
+        else if (!table.Definition.Sites.IsEmpty && IsAboutConflicts(call))
+        {
+            // A table that is shared with other sites has conflicts too.
+            await SharedRow.RespondAsync(call, table);
+        }
+        else
+        {
+            await call.RejectAsync(Reject(call)!);
+        }
     }
+
+    /// <summary>
+    /// Whether a request with such an option has <c>Raft-Resolve</c>, or only <c>conflicts</c>, which is the one option
+    /// that leaves <c>Replicas</c> null.
+    /// </summary>
+    private static bool IsAboutConflicts(Call call) => call.Options.Replicas is null or { Resolve: not null };
 }

@@ -41,33 +41,40 @@ internal static class TablePlacement
         return problem is not null ? call.RejectAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
     }
 
-    /// <summary>Serves <c>PUT /v1/placement</c>.</summary>
+    /// <summary>Serves <c>PUT /v1/placement</c>, which pauses or resumes the moves of partitions.</summary>
     public static async ValueTask PutAsync(Call call)
     {
-        var (problem, request) = call.Query.RejectUnknown() is { } unknown
-            ? (unknown, null)
-            : await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
+        if (call.Query.RejectUnknown() is { } unknown)
+        {
+            await call.RejectAsync(unknown);
+            return;
+        }
+
+        var (problem, request) = await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
         using (request)
         {
-            await (
-                request?.Json is { ValueKind: JsonValueKind.Object } json
-                && json.GetPropertyCount() == 1
-                && json.TryGetProperty("paused", out var paused)
-                && paused.ValueKind is JsonValueKind.True or JsonValueKind.False
-                    ? PlacementRequests.PauseAsync(call, paused.GetBoolean(), request.Body)
-                    : call.RejectAsync(
-                        problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")
-                    )
+            if (request is not null && ReadPaused(request.Json) is { } isPaused)
+            {
+                await PlacementRequests.PauseAsync(call, isPaused, request.Body);
+                return;
+            }
+
+            await call.RejectAsync(
+                problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")
             );
         }
     }
 
-    /// <summary>Serves <c>POST /v1/placement/rows</c>.</summary>
+    /// <summary>Serves <c>POST /v1/placement/rows</c>, which loads rows of a backup.</summary>
     public static async ValueTask LoadAsync(Call call)
     {
-        var (problem, body) = call.Query.RejectUnknown() is { } unknown
-            ? (unknown, default)
-            : await RequestBody.ReadAsync(call, MaxRowsBodyBytes);
+        if (call.Query.RejectUnknown() is { } unknown)
+        {
+            await call.RejectAsync(unknown);
+            return;
+        }
+
+        var (problem, body) = await RequestBody.ReadAsync(call, MaxRowsBodyBytes);
         if (problem is not null)
         {
             await call.RejectAsync(problem);
@@ -89,7 +96,7 @@ internal static class TablePlacement
     {
         var report = found.Report;
         var layouts = report.Layout.Partitions.Select(
-            (layout, at) => new PartitionBody(at, Names(layout.Owners), Names(layout.Next))
+            (layout, number) => new PartitionBody(number, Names(layout.Owners), Names(layout.Next))
         );
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var body = new PlacementBody(
@@ -129,6 +136,18 @@ internal static class TablePlacement
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return ResponseJson.EndAsync(call, new PausedBody(moves.IsPaused), ResponseJson.Default.PausedBody);
+    }
+
+    /// <summary>Reads <c>{"paused":true}</c> or <c>{"paused":false}</c>; null for any other JSON.</summary>
+    private static bool? ReadPaused(JsonElement json)
+    {
+        var hasOneMember = json.ValueKind == JsonValueKind.Object && json.GetPropertyCount() == 1;
+        if (!hasOneMember || !json.TryGetProperty("paused", out var paused))
+        {
+            return null;
+        }
+
+        return paused.ValueKind is JsonValueKind.True or JsonValueKind.False ? paused.GetBoolean() : null;
     }
 
     private static string[] Names(IEnumerable<Disk> disks) => [.. disks.Select(disk => disk.Node)];

@@ -25,7 +25,8 @@ internal static class ConcurrentVersions
         var replaced = write.ReplacedVersions ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = write.Clock.Now;
         var remaining = new List<RowVersion>();
-        foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
+        var unread = row.Versions.Where(existing => !existing.IsDelete && !replaced.Has(existing.Stamp));
+        foreach (var other in unread)
         {
             // The request has no value if it is a delete.
             if (write.Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span))

@@ -6,8 +6,10 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The reasons to reject a request. Each check returns the rejection, or null to continue. <c>records</c> has the
-/// responses of the read phase, and <c>row</c> is their merge, with its version vector in <c>Seen</c>.
+/// The class coordinates the requests for single rows of tables without a leader. A write first reads its row from a
+/// quorum (the read phase), and this part has the checks before and after that. Each returns the rejection, or null to
+/// continue. <c>records</c> has the responses of the read phase, and <c>row</c> is their merge, with its version vector
+/// in <c>Seen</c>. <c>Tombstones.Latest</c> gives the time of the newest write in such a vector.
 /// <para>
 /// Several checks keep a retry from undoing a later write. For example, a client puts x=1, and the response is lost.
 /// Another client puts x=2. Applying a retry of the first put, or its delayed first attempt, would bring x=1 back.
@@ -25,8 +27,7 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Checks a write against what its read phase found. <paramref name="liveVersions"/> is the number of the row's
-    /// versions that are neither deleted nor expired. A sloppy write that does not depend on the stored row may skip
-    /// the read quorum, because stand-ins can take it.
+    /// versions that are neither deleted nor expired.
     /// </summary>
     private RowOutcome? CheckAfterRead(
         Table table,
@@ -38,10 +39,20 @@ internal sealed partial class LeaderlessRows
     ) =>
         services.RejectIfDropped(table)
         ?? RejectSuperseded(records, options)
-        ?? (write.MaySkipReadQuorum(records.Quorum) ? null : TooFewToWrite(records, options))
+        ?? RejectIfReadQuorumIsMissing(write, records, options)
         ?? RejectIfDiskLow(write.Request)
         ?? RejectUnsafeAttempt(write, row, records)
         ?? CheckContext(write, row, liveVersions);
+
+    /// <summary>
+    /// Rejects a write whose read phase got too few responses. A sloppy write that does not depend on the stored row
+    /// may continue anyway, because stand-ins can take it.
+    /// </summary>
+    private static RowOutcome.TooFewReplicas? RejectIfReadQuorumIsMissing(
+        in VersionedWrite write,
+        QuorumRecords records,
+        RowOptions options
+    ) => write.MaySkipReadQuorum(records.Quorum) ? null : TooFewToWrite(records, options);
 
     /// <summary>
     /// Rejects an attempt of a write that is superseded: its client has retried the write, and this node or a replica
@@ -53,8 +64,8 @@ internal sealed partial class LeaderlessRows
             : null;
 
     /// <summary>
-    /// Rejects a retry that could undo a later write. If that write is certain, and the newest write wins in the table,
-    /// the client is told that its own was overtaken: it would be replaced by now, even if it was applied.
+    /// Builds the rejection of a retry that could undo a later write. <c>IsOvertaken</c> tells the client that its
+    /// write no longer matters: the table keeps only the newest write, and a newer one is certain to exist.
     /// </summary>
     private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
         new(IsOvertaken: table.Conflicts == ConflictRule.Newest && retry.IsCertainlyOvertaken(row, services.Clock.Now));
@@ -76,7 +87,7 @@ internal sealed partial class LeaderlessRows
             return new RowOutcome.RetryRejected();
         }
 
-        return MayUndo(write.Request, row, records.MergedRecord.Span)
+        return MayUndoLaterWrite(write.Request, row, records.MergedRecord.Span)
             ? RejectRetry(write.Table, write.Request.Retry!, row)
             : null;
     }
@@ -108,69 +119,65 @@ internal sealed partial class LeaderlessRows
     private static RowOutcome.ConflictOpen? RejectIfContextIsNeeded(in VersionedWrite write, int liveVersions)
     {
         var needsContext = liveVersions > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
+        if (!needsContext)
+        {
+            return null;
+        }
 
-        // If a put may be a retry, one of the versions may be its own earlier attempt. ConflictOpen would tell the
-        // client that nothing was done. So it passes here, and VersionedWrite.Add rejects it as a retry. The arguments
-        // say that the row exists, and that no change is known, because there is no context to compare it with.
-        return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
-            ? new RowOutcome.ConflictOpen(liveVersions)
-            : null;
+        // ConflictOpen tells the client that nothing was done. That may be untrue for a put that could be a retry,
+        // because one of the versions may be its own earlier attempt. Such a put is rejected later, as a retry.
+        var mayBeOwnVersion = write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
+        return mayBeOwnVersion ? null : new RowOutcome.ConflictOpen(liveVersions);
     }
 
     /// <summary>
-    /// Whether the replicas that responded lag behind the client: its context (<paramref name="read"/>) names writes
+    /// Whether the replicas that responded lag behind the client: its <paramref name="context"/> names writes
     /// that the row lacks. Only a row with merged columns has this kind of context; for others it is null.
     /// </summary>
     /// <remarks>
     /// The timestamp floor is the latest time of a tombstone that was removed. A context that is no later than that may
     /// be of a row which was deleted and forgotten since, so its writes are rightly missing.
     /// </remarks>
-    private bool IsBehindContext(RowVersions row, ReadContext? read) =>
-        read is not null
-        && !row.Seen.Covers(read.Seen)
-        && Tombstones.Latest(read.Seen) > services.Gossip.State.TimestampFloor;
+    private bool IsBehindContext(RowVersions row, ReadContext? context) =>
+        context is not null
+        && !row.Seen.Covers(context.Seen)
+        && Tombstones.Latest(context.Seen) > services.Gossip.State.TimestampFloor;
 
     /// <summary>
     /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
     /// requested state.
     /// </summary>
-    private bool MayUndo(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
+    private bool MayUndoLaterWrite(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
         // A first attempt is safe, and so is a retry if no other write can have changed the row since that attempt.
         // Retry is null if the client reports nothing about earlier attempts.
         var mayBeOvertaken =
             requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) == true;
-        if (!mayBeOvertaken)
-        {
-            return false;
-        }
-
-        // Only a put has a value.
-        var live = RowView.Live(row, services.Clock.Now);
-        if (requested.Value is { } value)
-        {
-            var hasValueAlready = live is [var only] && only.Value.Span.SequenceEqual(value.Span);
-            return !hasValueAlready;
-        }
-
-        // What remains is a delete, or changes of single columns. The latter always count as unsafe.
-        var isDeletedAlready = requested.IsDelete && live.Count == 0;
-        return !isDeletedAlready;
+        return mayBeOvertaken && !HasRequestedState(row, requested);
     }
 
-    /// <summary>
-    /// The error if too few replicas responded to a read; otherwise null. <c>MayContinue</c> means that it has its
-    /// quorum, or the one response that a sloppy request needs.
-    /// </summary>
+    /// <summary>Whether the row already is what a put or a delete would make it. Steps never count as done.</summary>
+    private bool HasRequestedState(RowVersions row, RequestedWrite requested)
+    {
+        var live = RowView.Live(row, services.Clock.Now);
+        if (requested.Value is { } putValue)
+        {
+            return live is [var only] && only.Value.Span.SequenceEqual(putValue.Span);
+        }
+
+        return requested.IsDelete && live.Count == 0;
+    }
+
+    /// <summary>The error if too few replicas responded to a read; otherwise null.</summary>
     private static RowOutcome.TooFewReplicas? TooFewToRead(QuorumRecords records) =>
-        records.MayContinue ? null : TooFew(records.Responded, records.Quorum);
+        records.HasEnoughResponses ? null : TooFew(records.Responded, records.Quorum);
 
     /// <summary>
     /// The error if too few replicas responded in a write's read phase; otherwise null. A write reads from at most a
     /// majority, but the error reports as many replicas as its w requires.
     /// </summary>
     private static RowOutcome.TooFewReplicas? TooFewToWrite(QuorumRecords records, RowOptions options) =>
-        records.MayContinue
+        records.HasEnoughResponses
             ? null
             : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
 

@@ -3,7 +3,11 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Building the new record in a table that keeps concurrent versions, or merges their columns.</content>
+/// <content>
+/// The class coordinates the requests for single rows of tables without a leader. A write reads its row from a quorum,
+/// builds the new record, and sends that to a quorum. This part is the middle step, for a table that keeps concurrent
+/// versions or merges their columns.
+/// </content>
 internal sealed partial class LeaderlessRows
 {
     /// <summary>A random id of this process, from which <see cref="OriginOf"/> derives a temporary origin.</summary>
@@ -34,13 +38,12 @@ internal sealed partial class LeaderlessRows
         RowOptions options
     )
     {
-        // Unless StampAndStore replaces it, the result is the error "too few replicas": nothing was written.
-        var stamped = new StampedWrite(
-            TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true))
-        );
+        // StampAndStore sets the result. Where it doesn't, nothing was written, and the client gets this error.
+        var nothingWritten = TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
+        var stamped = new StampedWrite(nothingWritten);
 
-        // In a row with merged columns, the client's context (ClientRead) may name writes that the quorum lacked. The
-        // caller has then read all replicas, so only readRow has everything that was found.
+        // readRecord is readRow in encoded form. The quorum's record normally is that already. But for a row with
+        // merged columns, the caller also reads the other replicas if the client has seen writes that the quorum lacks.
         var mayHaveReadAllReplicas = write.ClientRead is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
@@ -57,8 +60,8 @@ internal sealed partial class LeaderlessRows
                 return stored;
             }
 
-            // Tombstones were removed since the read phase, so what it found could bring a deleted row back. The write
-            // fails with the error above.
+            // Tombstones were removed since the read phase, so what it found could bring a deleted row back. The result
+            // stays nothingWritten.
             if (services.Gossip.IsOutdated(records.Generation))
             {
                 return stored;
@@ -66,7 +69,8 @@ internal sealed partial class LeaderlessRows
 
             // The stored record may have versions that the read phase missed, such as a write that this node has made
             // since. So the new version is added to the merge of both. A damaged record counts as an empty row.
-            var row = stored.Span.SequenceEqual(records.MergedRecord.Span)
+            var isStoredAsRead = stored.Span.SequenceEqual(records.MergedRecord.Span);
+            var row = isStoredAsRead
                 ? readRow
                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, readRecord)) ?? RowVersions.None;
 
@@ -89,6 +93,8 @@ internal sealed partial class LeaderlessRows
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {
         var usual = replica.OriginOf(StorageKeys.PartitionOf(storageKey));
+
+        // Mixing in the process's random id gives an origin that no earlier process has used.
         return services.Witnesses.MayBeRolledBack ? usual ^ _processId : usual;
     }
 }

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The path of a request that changes only a row's TTL.</content>
+/// <content>
+/// The class coordinates the requests for single rows of tables without a leader. This part runs a request that changes
+/// only a row's TTL.
+/// </content>
 internal sealed partial class LeaderlessRows
 {
     /// <summary>
@@ -17,7 +20,6 @@ internal sealed partial class LeaderlessRows
     /// <param name="options">The quorum options.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     /// <param name="cancellation">Cancels the wait.</param>
-    /// <remarks>Every outcome passes through <c>Counted</c>, which adds it to the metrics and returns it.</remarks>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table,
         byte[] key,
@@ -27,28 +29,28 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
+        // 1. Check the request.
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         if (services.CheckRequest(table, options) is { } invalid)
         {
-            return Counted(invalid);
+            return CountInMetrics(invalid);
         }
 
         if (services.Options.IsDiskLow())
         {
-            return Counted(new RowOutcome.DiskLow());
+            return CountInMetrics(new RowOutcome.DiskLow());
         }
 
         options = options.WithDefaultsOf(table);
 
-        // If this is a retry, make the replicas reject its earlier attempts, and learn what those have read. The time
-        // since arrivedAt is added to the retry's age.
+        // If this is a retry, make the replicas reject its earlier attempts, and learn what those have read.
         retry = await _retries
             .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
 
-        // Phase 1: read the row from a quorum, with memory for records as long as the local one.
+        // 2. Read the row from a quorum, with memory for records as long as the local one.
         using var reservation = new RecordReservation(
             services.Memory,
             table.Definition.Conflicts,
@@ -59,56 +61,57 @@ internal sealed partial class LeaderlessRows
         if (records is null)
         {
             // The wait for memory for the row's records has timed out.
-            return Counted(new RowOutcome.Busy());
+            return CountInMetrics(new RowOutcome.Busy());
         }
 
         // The row is null if its record can't be decoded.
         var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
 
-        // The read may have shown that the table was dropped, or that the client has retried this request meanwhile.
-        // Or too few replicas have responded. Each check returns its error, or null.
+        // 3. Decide from what was read whether the row may be changed. Each check returns its error, or null.
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
         {
-            return Counted(rejection);
+            return CountInMetrics(rejection);
         }
 
-        // Live returns the versions that are neither deleted nor expired, the newest first.
         if (row is null || RowView.Live(row, now).Count == 0)
         {
-            // There is no row to change. Finish like a read, by repairing the replicas. Otherwise a delete that only
-            // one replica has could be reported now, and a later read of the others could still find the row.
+            // The row is damaged, deleted or expired. End like a read, by repairing the replicas. Otherwise a delete
+            // that only one replica has could be reported now, and a later read of the others could still find the row.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
-            return Counted(tooFew ?? missing);
+            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
+            return CountInMetrics(repairError ?? missing);
         }
 
         // A retry must not undo a write that followed its first attempt, such as a put with another TTL.
         if (retry is not null && MayBeWrittenSinceFirstAttempt(retry, row, records))
         {
-            return Counted(RejectRetry(table.Definition, retry, row));
+            return CountInMetrics(RejectRetry(table.Definition, retry, row));
         }
 
-        // Phase 2: write the same versions, with their new expiry, to a quorum.
+        // 4. Write the same versions, with their new expiry, to a quorum.
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
         var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
             .ConfigureAwait(false);
+        return CountInMetrics(OutcomeOfExpiryChange(record, now, written));
+    }
 
+    /// <summary>Builds the response, which shows the newest live version of the record that was written.</summary>
+    private static RowOutcome OutcomeOfExpiryChange(byte[] record, long now, in WritePhaseResult written)
+    {
         var newestLive = RowView.Live(ReplicaRecord.Read(record), now)[0];
         if (written.Unconfirmed is not null)
         {
             // Too few replicas have acknowledged the record, so the outcome is unknown.
-            return Counted(written.Unconfirmed);
+            return written.Unconfirmed;
         }
 
-        return Counted(
-            new RowOutcome.Written(newestLive, written.Replicas, written.HadFullQuorums, Context: null)
-            {
-                IsExpiryChange = true,
-            }
-        );
+        return new RowOutcome.Written(newestLive, written.Replicas, written.HadFullQuorums, Context: null)
+        {
+            IsExpiryChange = true,
+        };
     }
 
     /// <summary>Whether the row may have been written or deleted since a request's first attempt.</summary>

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The steps that contact other replicas: the read phase, the write phase and read repair. <see cref="Quorums"/> sends
-/// their requests, and counts the responses.
+/// The class coordinates the requests for single rows of tables without a leader. This part has the steps that contact
+/// other replicas. Every request starts with the read phase. A write continues with the write phase, and a read with
+/// read repair. <c>quorums</c> sends the requests of each step, and counts the responses.
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -33,13 +34,25 @@ internal sealed partial class LeaderlessRows
             var hasEachRecordFitted = !reservation.IsTooSmall;
             if (hasEachRecordFitted && reservation.TryCover(records.MergedRecord.Length))
             {
-                var length = records.MergedRecord.Length;
-                options.Meter?.ChargeRows(options.RewritesRecord ? 0 : length, options.RewritesRecord ? length : 0);
+                ChargeCaller(options, records.MergedRecord.Length);
                 return records;
             }
         }
 
         return null;
+    }
+
+    /// <summary>Charges a record to the caller's limits: as rewritten if it is stored again, or else as read.</summary>
+    private static void ChargeCaller(in RowOptions options, int recordLength)
+    {
+        if (options.RewritesRecord)
+        {
+            options.Meter?.ChargeRows(read: 0, rewritten: recordLength);
+        }
+        else
+        {
+            options.Meter?.ChargeRows(read: recordLength, rewritten: 0);
+        }
     }
 
     /// <summary>
@@ -121,7 +134,7 @@ internal sealed partial class LeaderlessRows
     /// </remarks>
     private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result)
     {
-        var isReplicaAsVoter = result.Quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false };
+        var isReplicaAsVoter = result.Quorum.ReplicaSet is { IncludesThisNode: true, IsPlaced: false };
         return result.Acknowledged == 1 && isReplicaAsVoter && transition.IsPending(services.Gossip.Membership);
     }
 
@@ -196,14 +209,21 @@ internal sealed partial class LeaderlessRows
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
         var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.Generation);
 
-        // Without a w, the repair needs a majority.
+        // These options have no w, so the repair needs a majority. The replicas that have returned the merged record
+        // count toward it, and are sent nothing.
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
+        if (!mustWait)
+        {
+            // A cancelled token ends only the wait, so the repair continues in the background.
+            var noWait = new CancellationToken(canceled: true);
+            await quorums.WriteAsync(replica, write, options, read: records, noWait).ConfigureAwait(false);
+            return null;
+        }
 
-        // A cancelled token ends only the wait, so the repair then continues in the background. With "read: records",
-        // a replica that has returned the merged record counts as acknowledged, and is sent nothing.
-        var endOfWait = mustWait ? cancellation : new CancellationToken(canceled: true);
-        var result = await quorums.WriteAsync(replica, write, options, read: records, endOfWait).ConfigureAwait(false);
-        if (mustWait && !result.MayAcknowledge && !cancellation.IsCancellationRequested)
+        var result = await quorums
+            .WriteAsync(replica, write, options, read: records, cancellation)
+            .ConfigureAwait(false);
+        if (!result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
             // Replicas with a low disk may have rejected it. They accept a repair that is flagged as awaited by a read.
             result = await quorums
@@ -211,7 +231,7 @@ internal sealed partial class LeaderlessRows
                 .ConfigureAwait(false);
         }
 
-        return mustWait && !result.MayAcknowledge ? TooFew(result.Acknowledged, result.Quorum) : null;
+        return result.MayAcknowledge ? null : TooFew(result.Acknowledged, result.Quorum);
     }
 
     /// <summary>The result of the write phase.</summary>

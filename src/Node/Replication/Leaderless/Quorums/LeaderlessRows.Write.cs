@@ -4,17 +4,15 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The path of a put, a delete, or steps (changes of single columns).</content>
+/// <content>
+/// The class coordinates the requests for single rows of tables without a leader. This part runs a put, a delete, or
+/// steps (changes of single columns). It reads the row from a quorum, builds a version that is later than all that it
+/// found, and writes that to a quorum. For example, with the replicas A, B and C, it finds the times 5 on A and 7 on B.
+/// It stamps its version later than 7, sends it to all three, and responds once two have stored it.
+/// </content>
 internal sealed partial class LeaderlessRows
 {
-    /// <summary>
-    /// Writes a row: checks the request, reads the row from a quorum, builds the new version from what it found, and
-    /// writes that to a quorum.
-    /// </summary>
-    /// <remarks>
-    /// Every outcome passes through <c>Counted</c>, which records it in the metrics. The checks and
-    /// <c>ReadRepairAsync</c> return an error, or null to continue.
-    /// </remarks>
+    /// <summary>Writes a row. Each check on the way returns an error, or null to continue.</summary>
     public async ValueTask<RowOutcome> WriteAsync(
         Table table,
         byte[] key,
@@ -23,14 +21,14 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        // The write may have queued on this node before this call. That wait adds to the age of a retry.
+        // 1. Check the request. If it has queued on this node, it arrived before this call.
         var arrivedAt = requested.ArrivedAt ?? services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var write = PrepareWrite(table.Definition, requested, storageKey);
         if (CheckBeforeRead(table, write, options) is { } invalid)
         {
-            return Counted(invalid);
+            return CountInMetrics(invalid);
         }
 
         options = options.WithDefaultsOf(table);
@@ -43,7 +41,7 @@ internal sealed partial class LeaderlessRows
             write = write with { Request = requested with { Retry = announced } };
         }
 
-        // Phase 1: read the row from a quorum, to learn the versions that this write must be later than.
+        // 2. Read the row from a quorum, to learn the versions that this write must be later than.
         write = write with
         {
             StartedAt = services.Clock.Now,
@@ -54,17 +52,14 @@ internal sealed partial class LeaderlessRows
         if (records is null)
         {
             // No memory for the records became free in time.
-            return Counted(new RowOutcome.Busy());
+            return CountInMetrics(new RowOutcome.Busy());
         }
 
-        // A damaged record decodes to null, and is treated as an empty row, so that a put or a delete can replace it.
+        // A damaged record counts as an empty row, so that a put or a delete can replace it.
         var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
-        var isReadable = decoded is not null;
+        var isDamaged = decoded is null;
         var row = decoded ?? RowVersions.None;
-
-        // ClientRead is the decoded context of a row with merged columns, and otherwise null. MayContinue means that
-        // the read has its quorum, or enough responses for a sloppy request.
-        if (IsBehindContext(row, write.ClientRead) && records.MayContinue)
+        if (IsBehindContext(row, write.ClientRead) && records.HasEnoughResponses)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
@@ -72,59 +67,38 @@ internal sealed partial class LeaderlessRows
             row = fromAll ?? row;
         }
 
-        // Reject the write if too few replicas responded, it is an unsafe retry, or its context does not fit the row.
+        // 3. Decide from what was read whether the write is rejected, or has nothing to store.
         var liveVersions = RowView.Live(row, services.Clock.Now).Count;
         if (CheckAfterRead(table, write, records, options, row, liveVersions) is { } rejection)
         {
-            return Counted(rejection);
-        }
-
-        if (!isReadable && requested.Steps is not null)
-        {
-            // Steps need the stored row: treating it as empty would silently reset its sums. So nothing new is written,
-            // and this ends as a read of the damaged row would.
-            var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
-            return Counted(tooFew ?? new RowOutcome.Unreadable());
+            return CountInMetrics(rejection);
         }
 
         write = WithQuorumOfRead(write, records);
-        var isKnownAbsent = isReadable && records.MayContinue && liveVersions == 0;
-        var deletesAbsentRow = requested.IsDelete && isKnownAbsent;
-        if (deletesAbsentRow && !NeedsTombstone(write, row, options))
+        var deletesAbsentRow = requested.IsDelete && liveVersions == 0 && !isDamaged && records.HasEnoughResponses;
+        if (OutcomeIfNothingToStore(write, row, options, isDamaged, deletesAbsentRow) is { } outcome)
         {
-            // Finish like a read: repair the replicas, so that no later read finds the row.
-            var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
-            return Counted(tooFew ?? new RowOutcome.Absent());
+            // End like a read: repair the replicas, so that no later read finds an older state than this one.
+            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
+            return CountInMetrics(repairError ?? outcome);
         }
 
-        // Build the new record. Where the newest version wins, it replaces the row; otherwise it joins the concurrent
-        // versions.
+        // 4. Build the new record. Where the newest version wins, the new one replaces the row. Under the other rules
+        // it is added next to the concurrent versions.
         var stamped =
             table.Definition.Conflicts == ConflictRule.Newest
                 ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
                 : await AddVersionAsync(replica, storageKey, records, row, write, options).ConfigureAwait(false);
         if (stamped.Rejection is not null)
         {
-            return Counted(stamped.Rejection);
+            return CountInMetrics(stamped.Rejection);
         }
 
-        // Phase 2: write the new record to a quorum.
+        // 5. Write it to a quorum. If the client has retried since step 3, it is too late for more than a warning.
         var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation)
             .ConfigureAwait(false);
-
-        // The client's retry may have been announced after the checks above, too late to stop this attempt.
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
-
-        // Too few replicas have acknowledged the write, so its outcome is unknown.
-        if (written.Unconfirmed is not null)
-        {
-            return Counted(written.Unconfirmed);
-        }
-
-        // A delete that found no row reports that, although it has written a tombstone as a precaution.
-        return Counted(
-            deletesAbsentRow ? new RowOutcome.Absent() : OutcomeOfWrite(requested, storageKey, stamped, written)
-        );
+        return CountInMetrics(OutcomeOfWrite(requested, storageKey, stamped, written, deletesAbsentRow));
     }
 
     /// <summary>
@@ -139,14 +113,14 @@ internal sealed partial class LeaderlessRows
             return write;
         }
 
-        // The context of a merged row has a format of its own, which contains the version vector (Seen).
-        var read = table.Conflicts == ConflictRule.Merge ? ReadContext.Read(context, storageKey) : null;
-        return write with
+        if (table.Conflicts != ConflictRule.Merge)
         {
-            ClientRead = read,
-            ReplacedVersions =
-                table.Conflicts == ConflictRule.Merge ? read?.Seen : ContextToken.Read(context, storageKey),
-        };
+            return write with { ReplacedVersions = ContextToken.Read(context, storageKey) };
+        }
+
+        // A row with merged columns has a richer context, of which the version vector (Seen) is one part.
+        var clientRead = ReadContext.Read(context, storageKey);
+        return write with { ClientRead = clientRead, ReplacedVersions = clientRead?.Seen };
     }
 
     /// <summary>Creates the memory reservation for the row's records, and for what the write adds to them.</summary>
@@ -167,15 +141,32 @@ internal sealed partial class LeaderlessRows
     /// <summary>Adds to a write whether its read phase had a majority, and whether this node is a stand-in.</summary>
     private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
     {
-        // The quorum must also have required a majority. For a smaller one, Quorums counts the local replica even if it
+        // The quorum must also have required a majority, because a smaller one counts the local replica even if that
         // has lost writes.
-        var majority = records.Quorum.ReplicaSet.Majority;
+        var replicaSet = records.Quorum.ReplicaSet;
         return write with
         {
-            HasMajority = records.Responded >= majority && records.Quorum.Needed >= majority,
-            // A negative index means that this node is not among the row's replicas.
-            IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
+            HasMajority = records.Responded >= replicaSet.Majority && records.Quorum.Needed >= replicaSet.Majority,
+            IsStandIn = replicaSet.IsPlaced && !replicaSet.IncludesThisNode,
         };
+    }
+
+    /// <summary>The outcome of a write that stores no new record; null if it must store one.</summary>
+    private RowOutcome? OutcomeIfNothingToStore(
+        in VersionedWrite write,
+        RowVersions row,
+        RowOptions options,
+        bool isDamaged,
+        bool deletesAbsentRow
+    )
+    {
+        // Steps need the stored row. Applying them to an empty one would silently reset its sums.
+        if (isDamaged && write.Request.Steps is not null)
+        {
+            return new RowOutcome.Unreadable();
+        }
+
+        return deletesAbsentRow && !NeedsTombstone(write, row, options) ? new RowOutcome.Absent() : null;
     }
 
     /// <summary>Whether a delete must write a tombstone although the read phase found no live version.</summary>
@@ -205,14 +196,27 @@ internal sealed partial class LeaderlessRows
         return delete.Table.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn;
     }
 
-    /// <summary>Builds the response to a write that enough replicas have stored.</summary>
+    /// <summary>Builds the response to a write whose record was sent to the replicas.</summary>
     private static RowOutcome OutcomeOfWrite(
         RequestedWrite requested,
         byte[] storageKey,
         in StampedWrite stamped,
-        in WritePhaseResult written
+        in WritePhaseResult written,
+        bool deletesAbsentRow
     )
     {
+        // Too few replicas have acknowledged the write, so its outcome is unknown.
+        if (written.Unconfirmed is not null)
+        {
+            return written.Unconfirmed;
+        }
+
+        // A delete that found no row reports that, although it has written a tombstone as a precaution.
+        if (deletesAbsentRow)
+        {
+            return new RowOutcome.Absent();
+        }
+
         // The client gets a context for its next write only if the row has no other live version.
         var context = stamped.SoleVersionContext is { } seen ? ContextToken.Write(seen, storageKey) : null;
         var version = stamped.Version!;

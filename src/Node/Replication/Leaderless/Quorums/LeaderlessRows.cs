@@ -18,12 +18,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// reject a request), <c>.Phases.cs</c> (the calls to the replicas) and <c>.Concurrent.cs</c> (adding a version next to
 /// concurrent ones).
 /// </remarks>
+/// <param name="services">The shared services, such as the local replica, the clock and the metrics.</param>
+/// <param name="quorums">Sends one phase's requests to the replicas, and counts their responses.</param>
+/// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
 internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorums quorums, VoteTransition transition)
 {
-    private readonly RetryAnnouncer _retries = new(services);
-
     /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
     public const int MaxVersions = 32;
+
+    /// <summary>Tells the replicas of a retried write, so that they reject its earlier attempts.</summary>
+    private readonly RetryAnnouncer _retries = new(services);
 
     /// <summary>Reads a row from a quorum, and repairs the replicas that lack its newest version.</summary>
     public async ValueTask<RowOutcome> ReadAsync(
@@ -38,7 +42,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
         var members = services.Gossip.Membership;
         if (services.CheckRequest(table, options) is { } invalid)
         {
-            return Counted(invalid);
+            return CountInMetrics(invalid);
         }
 
         options = WidenIfLosingVote(table, options.WithDefaultsOf(table), members);
@@ -52,11 +56,11 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
         if (records is null)
         {
             // The wait for memory to hold the records has timed out.
-            return Counted(new RowOutcome.Busy());
+            return CountInMetrics(new RowOutcome.Busy());
         }
 
         // Each of the first three steps returns an error, or null to continue.
-        return Counted(
+        return CountInMetrics(
             services.RejectIfDropped(table)
                 ?? TooFewToRead(records)
                 ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
@@ -65,7 +69,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     }
 
     /// <summary>Counts a request's outcome in the metrics, and returns it.</summary>
-    private RowOutcome Counted(RowOutcome outcome) => services.Metrics.CountOutcome(outcome);
+    private RowOutcome CountInMetrics(RowOutcome outcome) => services.Metrics.CountOutcome(outcome);
 
     /// <summary>
     /// Raises r=1 to two replicas, if a second one is reachable, while this voter is about to become a learner. With

@@ -8,24 +8,27 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Computes the new record for a write to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge as
 /// CRDTs (sums, sets and maps). It applies a put, a delete or a list of steps (changes of single columns), and checks
-/// the row's limits. A put has a <c>Value</c> in its request, and the context, if the client sent one, is decoded in
-/// <c>write.ClientRead</c>: what the client has read of the row.
+/// the row's limits. <see cref="VersionedWrite"/> calls it once the row was read from a quorum.
 /// </summary>
 /// <remarks>
+/// A put may bring a context, which says what its client has read, and then changes only what differs from that. For
+/// example, a client reads the sum 10 and puts 12, while another adds 5. The put adds 2, so the sum becomes 17.
+/// <para>
 /// A row's head is its creation time, write count and expiry. There are two record formats. The older has one head for
 /// the row. In the newer, each concurrent write keeps its own branch of the row, with its own head. The request's
 /// <c>MayUseBranches</c> allows the newer format once all members can read it.
+/// </para>
 /// </remarks>
 /// <param name="write">The write.</param>
-/// <param name="known">The row, merged from this node's replica and those that responded.</param>
+/// <param name="stored">The row, merged from this node's replica and those that responded.</param>
 /// <param name="stamp">The write's stamp: its time and its writer's id.</param>
-internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
+internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, Stamp stamp)
 {
     /// <summary>Builds the row's new record, or a rejection.</summary>
     public StampedWrite Build()
     {
         // What has expired counts as deleted. Merged is null if no replica has the row.
-        var unexpired = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
+        var unexpired = MergedRowExpiry.At(stored.Merged ?? MergedRow.None, write.Clock.Now);
         if (MayRepeatEarlierAttempt(unexpired))
         {
             return new StampedWrite(new RowOutcome.RetryRejected());
@@ -36,7 +39,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return Delete(unexpired);
         }
 
-        return Check(unexpired) is { } rejection ? new StampedWrite(rejection) : Update(unexpired);
+        return CheckPutOrSteps(unexpired) is { } rejection ? new StampedWrite(rejection) : ApplyPutOrSteps(unexpired);
     }
 
     /// <summary>
@@ -81,7 +84,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>Applies a put or steps to the columns, and checks the limits of the result.</summary>
-    private StampedWrite Update(MergedRow row)
+    private StampedWrite ApplyPutOrSteps(MergedRow row)
     {
         var requested = write.Request;
 
@@ -93,7 +96,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         }
         else if (!row.Exists)
         {
-            // These are steps on a missing row. Check has rejected those that have no defaults to start from.
+            // These are steps on a missing row. CheckPutOrSteps has made sure that they have defaults.
             edit.CreateFromDefaults(requested.Defaults!.Value);
         }
 
@@ -106,7 +109,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
         // VersionOf combines a row's branches into the one version that clients see.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
-        var written = edit.End(BuildHead(row, before).Encode(), requested.MayUseBranches);
+        var head = BuildHead(row, before);
+        var written = edit.End(head.Encode(), requested.MayUseBranches);
         if (written.ItemCount > MaxItemsOf(row))
         {
             return new StampedWrite(new RowOutcome.TooManyItems(write.MaxItems));
@@ -187,20 +191,20 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return false;
         }
 
-        // The context of a missing row names no write. So if it names any and the row is missing, that was deleted.
-        return row.Exists ? !read.HasSeen(row) : read.Seen.Origins.Length > 0;
+        if (row.Exists)
+        {
+            return !read.HasSeen(row);
+        }
+
+        // The row is missing now. That is a change if the client found one, so that its context names a writer.
+        return read.Seen.Origins.Length > 0;
     }
 
     /// <summary>Returns the reason why a put or steps must not be applied to the row; null if they may.</summary>
-    private RowOutcome? Check(MergedRow row)
+    private RowOutcome? CheckPutOrSteps(MergedRow row)
     {
         var requested = write.Request;
-        var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-
-        // A retry that adds to a sum could count twice. A write may add by a step, or by the differences that it finds
-        // if it does not assign the sums.
-        var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
-        if (requested.Retry is { MayBeRetry: true } && hasSums && addsToSums)
+        if (MayAddToSumTwice())
         {
             return new RowOutcome.RetryRejected();
         }
@@ -211,8 +215,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.Absent();
         }
 
-        // Update checks the exact limit, but only after it has built the row in memory. So reject a far too large input
-        // now. Up to twice the limit passes, because the input may repeat elements, which the row stores once.
+        // The exact limit can be checked only after the row was built in memory. So reject a far too large input now.
+        // Up to twice the limit passes, because the input may repeat elements, which the row stores once.
         if (HasMoreItemsThan(2 * MaxItemsOf(row)))
         {
             return new RowOutcome.TooManyItems(write.MaxItems);
@@ -220,7 +224,19 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
         // A put finds its changes by comparing its value with the context. That fails if the table's columns have
         // changed since, or if the row has changed and was too large for the context to list its values.
-        return write.ClientRead?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+        var isContextStale = write.ClientRead is { } context && !context.IsUsableFor(row, write.Table.Forms);
+        return isContextStale ? new RowOutcome.StaleContext() : null;
+    }
+
+    /// <summary>Whether this may be a retry that adds to a sum, to which an earlier attempt has added too.</summary>
+    private bool MayAddToSumTwice()
+    {
+        var requested = write.Request;
+        var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
+
+        // A write may add by a step, or by the differences that it finds if it does not assign the sums.
+        var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
+        return requested.Retry is { MayBeRetry: true } && hasSums && addsToSums;
     }
 
     /// <summary>Whether the request names more than <paramref name="max"/> set elements and map members.</summary>
@@ -228,8 +244,13 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     {
         var requested = write.Request;
         var items = 0L;
+
         // A value has fewer items than bytes, so a short one need not be parsed.
-        items += requested.Value is { } value && value.Length > max ? SharedLimits.Count(write.Table, value) : 0;
+        if (requested.Value is { } value && value.Length > max)
+        {
+            items += SharedLimits.Count(write.Table, value);
+        }
+
         foreach (var step in requested.Steps ?? [])
         {
             var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
@@ -241,10 +262,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
     /// <summary>
     /// Encodes the new row as a record, or rejects it as too large. The limits depend on how far it has grown from
-    /// <c>known</c>. <paramref name="version"/> is what the response to the client reports.
+    /// <c>stored</c>. <paramref name="version"/> is what the response to the client reports.
     /// </summary>
     private StampedWrite Encode(MergedRow row, RowVersion version) =>
-        ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
+        ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), stored, version.IsDelete) is { } record
             ? new StampedWrite(Rejection: null, version, record)
             : new StampedWrite(new RowOutcome.TooLarge());
 }

@@ -23,6 +23,12 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
             NeededNext = Math.Min(NeededNext, MajorityOfNextOwners),
         };
 
+    /// <summary>Whether the request fails without a majority of the replicas. Any two such quorums overlap.</summary>
+    public bool RequiresMajority => !IsSloppy && Needed >= ReplicaSet.Majority;
+
+    /// <summary>Whether other members may stand in for unreachable owners. Only placed tables have those.</summary>
+    public bool AllowsStandIns => IsSloppy && ReplicaSet.IsPlaced;
+
     private int MajorityOfNextOwners => (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1;
 
     /// <summary>

@@ -69,7 +69,8 @@ internal sealed class QuorumRecords
     /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
     /// response.
     /// </summary>
-    public bool MayContinue => Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);
+    public bool HasEnoughResponses =>
+        Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);
 
     /// <summary>
     /// Whether a replica has responded that owns the row now (the bit mask <c>Current</c>). One that owns it only after

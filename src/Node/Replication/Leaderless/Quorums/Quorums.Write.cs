@@ -5,8 +5,13 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The write phase. A replica set lists the nodes that own a row's partition, now or after a pending move. Each has an
-/// index in that list, and a subset of them is a bit mask. <c>LocalIndex</c> is this node's; -1 if it is no owner.
+/// The class runs the quorum phases of requests to tables without a leader, and this part is the write phase. It sends
+/// a record to every owner of the row, and waits until enough have it on disk. If owners are unreachable, a sloppy
+/// write to a placed table also goes to other members, the stand-ins.
+/// <para>
+/// A replica set lists the nodes that own a row's partition, now or after a pending move. Each has an index in that
+/// list, and a subset of them is a bit mask. <c>LocalIndex</c> is this node's; -1 if it is no owner.
+/// </para>
 /// </content>
 internal sealed partial class Quorums
 {
@@ -45,18 +50,7 @@ internal sealed partial class Quorums
         while (true)
         {
             var quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
-
-            // The round counts the responses. Its task completes at the quorum, or when no more are expected.
-            var round = new WriteRound(quorum, write, services, handOff, isNewWrite: read is null);
-
-            // A set's version rises when its owners change. The read's records are by index, so they apply only to the
-            // same version.
-            var sameOwnersRead = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version ? read : null;
-
-            // Write locally first. A replica that misses the write gets a hint, which is only the key, so the record
-            // must be here when the hint is delivered. A node that is refilling its disk also reads it here.
-            WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, sameOwnersRead);
-            SendToOthers(round, quorum, write, sameOwnersRead);
+            var round = StartWriteRound(replica, write, quorum, read);
             using (round.CompleteOnCancellation(cancellation))
             {
                 await round.Task.ConfigureAwait(false);
@@ -68,7 +62,7 @@ internal sealed partial class Quorums
 
             // Responses count only for the owners under which they were requested. If those have changed, repeat the
             // write, which is safe because merging is idempotent.
-            if (services.ReplicasOf(partition).Version != quorum.ReplicaSet.Version)
+            if (HaveOwnersChanged(partition, quorum.ReplicaSet))
             {
                 continue;
             }
@@ -90,10 +84,9 @@ internal sealed partial class Quorums
             }
 #endif
 
-            // Stand-ins replace unreachable owners, but only for a client's sloppy write to a placed table.
-            var mayUseStandIns = quorum.IsSloppy && quorum.ReplicaSet.IsPlaced && read is null;
-            var needsStandIns = unreachableOwners > 0 || !result.IsReached;
-            if (!mayUseStandIns || !needsStandIns)
+            var isReadRepair = read is not null;
+            var areOwnersEnough = result.IsReached && unreachableOwners == 0;
+            if (areOwnersEnough || isReadRepair || !quorum.AllowsStandIns)
             {
                 return result;
             }
@@ -107,6 +100,25 @@ internal sealed partial class Quorums
             services.Metrics.StandInWrites.Add(standIns);
             return result with { StandIns = standIns };
         }
+    }
+
+    /// <summary>
+    /// Starts the write on every replica. The task of the returned round completes once the quorum is reached, or no
+    /// more responses are expected.
+    /// </summary>
+    private WriteRound StartWriteRound(LocalReplica replica, ReplicaRequest write, Quorum quorum, QuorumRecords? read)
+    {
+        var round = new WriteRound(quorum, write, services, handOff, isNewWrite: read is null);
+
+        // A read knows the replicas by their indexes, which mean other nodes once the owners have changed.
+        var hasReadSameOwners = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version;
+        var usableRead = hasReadSameOwners ? read : null;
+
+        // Write locally first. A replica that misses the write gets a hint, which is only the key, so the record must
+        // be here when the hint is delivered. A node that is refilling its disk also reads it here.
+        WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, usableRead);
+        SendToOthers(round, quorum, write, usableRead);
+        return round;
     }
 
     /// <summary>Summarizes a round in which the replicas in the mask <paramref name="succeeded"/> stored it.</summary>
@@ -162,7 +174,7 @@ internal sealed partial class Quorums
         // frame. With w=2 on one of three owners, one is urgent: the first in the order, which has healthy nodes first.
         // During a move all are urgent, because there are two quorums to reach.
         var replicaSet = quorum.ReplicaSet;
-        var neededFromOthers = quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
+        var neededFromOthers = quorum.Needed - (replicaSet.IncludesThisNode ? 1 : 0);
         var urgentLeft = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
         foreach (var replicaIndex in services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyWrites))
         {

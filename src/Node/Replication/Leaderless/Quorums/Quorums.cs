@@ -37,7 +37,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         var partition = StorageKeys.PartitionOf(storageKey);
         while (true)
         {
-            // The generation is noted before the read, so that a tombstone sweep during it can be detected below.
+            // Note the sweep generation and the owners first, so that MustReadAgain can tell if they have changed.
             var generation = services.Gossip.State.Generation;
             var replicaSet = services.ReplicasOf(partition);
             var quorum = ReadQuorumOf(replicaSet, options, isWrite);
@@ -51,20 +51,16 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
 
             // One element for each replica; null for one that gave no response.
             ReadOnlyMemory<byte>?[] records;
-            if (localCounts && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex))
+            var isLocalReplicaEnough = localCounts && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex);
+            if (isLocalReplicaEnough)
             {
-                // The local replica alone is the quorum, as with r=1, so no request is sent.
+                // As with r=1: no request is sent.
                 records = new ReadOnlyMemory<byte>?[replicaSet.Nodes.Length];
                 records[replicaSet.LocalIndex] = localRecord;
             }
             else
             {
-                // The request has the hash of the local record, so that a replica with the same one need not send it.
-                // Its payload field (Record) carries the write's attempt, for the other replicas' logs.
-                var read = ReplicaRequest.Read(storageKey, localRecord) with
-                {
-                    Record = options.Attempt?.Encode(),
-                };
+                var read = BuildReadRequest(storageKey, localRecord, options.Attempt);
                 var round = new ReadRound(quorum, services.Peers, read, localRecord, reservation);
                 round.Start(localCounts);
                 using (round.CompleteOnCancellation(cancellation))
@@ -77,17 +73,13 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             }
 
             var collected = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
-
-            // Start over if the responses are no longer a quorum of the present owners. Also start over if a sweep has
-            // removed tombstones meanwhile: a record from before such a delete could bring the row back.
-            var haveOwnersChanged = services.ReplicasOf(partition).Version != replicaSet.Version;
-            if (haveOwnersChanged || services.Gossip.IsOutdated(generation))
+            if (MustReadAgain(partition, replicaSet, generation))
             {
                 continue;
             }
 
             // Stand-ins are not worth reading if the caller will read again with more memory, or reject the write.
-            var needsStandIns = quorum.IsSloppy && replicaSet.IsPlaced && collected.Responded < quorum.Needed;
+            var needsStandIns = quorum.AllowsStandIns && collected.Responded < quorum.Needed;
             if (!needsStandIns || reservation.IsTooSmall || isSuperseded)
             {
                 return collected;
@@ -97,6 +89,26 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
                 .ConfigureAwait(false);
         }
     }
+
+    /// <summary>
+    /// Builds the request for the other replicas. It has the hash of the local record, so that a replica with the same
+    /// one need not send it. Its payload field, <c>Record</c>, carries a write's attempt, which each replica logs.
+    /// </summary>
+    private static ReplicaRequest BuildReadRequest(
+        byte[] storageKey,
+        ReadOnlyMemory<byte> localRecord,
+        WriteAttempt? attempt
+    ) => ReplicaRequest.Read(storageKey, localRecord) with { Record = attempt?.Encode() };
+
+    /// <summary>
+    /// Whether a read's responses are void. If the owners have changed, those who responded may no longer be a quorum.
+    /// If a sweep has removed tombstones meanwhile, a record from before such a delete could bring the row back.
+    /// </summary>
+    private bool MustReadAgain(long partition, ReplicaSet replicasAtStart, long generationAtStart) =>
+        HaveOwnersChanged(partition, replicasAtStart) || services.Gossip.IsOutdated(generationAtStart);
+
+    private bool HaveOwnersChanged(long partition, ReplicaSet replicasAtStart) =>
+        services.ReplicasOf(partition).Version != replicasAtStart.Version;
 
     /// <summary>
     /// How many replicas must be read: r for a read, and w for a write, but no more than a majority. Any two majorities
@@ -114,8 +126,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     /// </summary>
     private static bool CountsLocalReplica(LocalReplica replica, long partition, Quorum quorum, bool isWrite)
     {
-        // This node is not one of the row's replicas.
-        if (quorum.ReplicaSet.LocalIndex < 0)
+        if (!quorum.ReplicaSet.IncludesThisNode)
         {
             return false;
         }
@@ -137,15 +148,15 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     )
     {
         // The stand-ins are always read, but slow ones are waited for only if the request has nothing else. A write
-        // can do without a record, and a sloppy read with one owner's response, which makes MayContinue true.
-        var canContinue = isWrite || collected.MayContinue;
+        // can do without a record, and a sloppy read with the response of one owner.
+        var canDoWithoutStandIns = isWrite || collected.HasEnoughResponses;
         var found = await _standIns
-            .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
+            .FindAsync(storageKey, collected.Quorum.ReplicaSet, canDoWithoutStandIns, cancellation)
             .ConfigureAwait(false);
         found.ForEach(collected.AddStandInRecord);
 
-        // MayContinue is checked again, because a stand-in's record also makes it true.
-        if (canContinue || collected.MayContinue)
+        // A record that a stand-in has just returned is enough too.
+        if (canDoWithoutStandIns || collected.HasEnoughResponses)
         {
             return collected;
         }
@@ -153,6 +164,6 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
         var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation)
             .ConfigureAwait(false);
-        return fromOwner.MayContinue ? fromOwner : collected;
+        return fromOwner.HasEnoughResponses ? fromOwner : collected;
     }
 }

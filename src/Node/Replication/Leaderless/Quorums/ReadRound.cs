@@ -62,7 +62,7 @@ internal sealed class ReadRound(
     public void Start(bool localCounts)
     {
         // If this node is one of the row's replicas, its own record is the first response.
-        if (Quorum.ReplicaSet.LocalIndex >= 0)
+        if (Quorum.ReplicaSet.IncludesThisNode)
         {
             _records![Quorum.ReplicaSet.LocalIndex] = localCounts ? _localRecord : default(ReadOnlyMemory<byte>?);
             Count(Quorum.ReplicaSet.LocalIndex, isSuccess: localCounts);

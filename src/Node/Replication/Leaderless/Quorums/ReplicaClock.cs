@@ -26,7 +26,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     public long Skew => _skew;
 
     /// <summary>Whether a time is further in the future than clock skew can explain.</summary>
-    public bool IsFarAhead(long at) => at - _skew > Now;
+    public bool IsFarAhead(long timestamp) => timestamp - _skew > Now;
 
     /// <summary>Returns the timestamp for a new write.</summary>
     /// <param name="after">

@@ -57,21 +57,21 @@ internal sealed partial class ReplicaQueue
     /// <summary>Passes each response to its waiter. <paramref name="responses"/> is null if the frame failed.</summary>
     private void NotifyWaiters(List<Pending> batch, ReplicaResponse[]? responses)
     {
-        for (var at = 0; at < batch.Count; at++)
+        for (var index = 0; index < batch.Count; index++)
         {
-            var response = responses?[at];
+            var response = responses?[index];
             if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
             {
                 // The other node has applied a drop that this node's log may not have reached yet. Record it, so that
                 // this node rejects the table from now on too.
-                _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
+                _tables.RecordDropped(StorageKeys.TableOf(batch[index].Request.StorageKey));
             }
 
-            // If a response did not fit into the frame, Finish has queued its request again. Its waiter waits..
+            // If a response did not fit into the frame, Finish has queued its request again.
             var isQueuedAgain = response?.IsRejected(ReplicaRejection.FrameFull) == true;
             if (!isQueuedAgain)
             {
-                batch[at].Waiter.OnResponse(batch[at].ReplicaIndex, response);
+                batch[index].Waiter.OnResponse(batch[index].ReplicaIndex, response);
             }
         }
     }
@@ -158,11 +158,11 @@ internal sealed partial class ReplicaQueue
     /// <summary>Queues again the requests whose responses did not fit into the frame. Called under the lock.</summary>
     private void RequeueUnserved(List<Pending> batch, ReplicaResponse[] responses)
     {
-        for (var at = 0; at < batch.Count; at++)
+        for (var index = 0; index < batch.Count; index++)
         {
-            if (responses[at].IsRejected(ReplicaRejection.FrameFull))
+            if (responses[index].IsRejected(ReplicaRejection.FrameFull))
             {
-                Enqueue(batch[at]);
+                Enqueue(batch[index]);
                 _isDue = true;
             }
         }

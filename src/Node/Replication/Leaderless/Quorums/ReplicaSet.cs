@@ -36,6 +36,9 @@ internal sealed record ReplicaSet(
     /// </summary>
     public bool IsPlaced => !Disks.IsDefault;
 
+    /// <summary>Whether this node is one of <see cref="Nodes"/>.</summary>
+    public bool IncludesThisNode => LocalIndex >= 0;
+
     /// <summary>Whether the partition is moving to other owners.</summary>
     public bool IsMoving => Next != 0;
 

@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, a put of x=1 stalls on n1, and its client retries it on n2. Another client then puts x=2. If the first
 /// attempt continued now, it would bring x=1 back. Replicas recognize the attempts of a write by their idempotency key,
 /// and order them by their age: the milliseconds since the first attempt, as the client reports them.
+/// <para>
+/// The replicas' responses allow one of three conclusions. If no earlier attempt has read the row, the retry runs as a
+/// first attempt. If one has, the caller compares the row with its state at that read, and rejects the retry if it has
+/// changed. If the replicas can't tell, the caller has only what the client reports.
+/// </para>
 /// </remarks>
 /// <seealso cref="AttemptLog"/>
 internal sealed class RetryAnnouncer(LeaderlessServices services)
@@ -23,7 +28,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
     // The timestamps of the last warning of each kind; 0 for none.
-    private long _warnedAt;
+    private long _warnedOfLateAttemptAt;
     private long _warnedOfAgeAt;
 
     /// <summary>Whether all members run a release that identifies its attempts, and knows the announcement.</summary>
@@ -69,7 +74,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     {
         if (attempt is { } written && services.Local.Attempts.IsSuperseded(written))
         {
-            Warn(table, "this node stalled in that attempt, which matters only if its clock is ahead of another's");
+            WarnOfLateAttempt(
+                table,
+                "this node stalled in that attempt, which matters only if its clock is ahead of another's"
+            );
         }
     }
 
@@ -99,19 +107,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
-        // Notify all replicas in the background: with w=1, an earlier attempt may read from any single one of them. If
-        // the write needs a majority, any two quorums overlap, so a replica that misses this does no harm.
-        var needsMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
-        foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node))
-        {
-            BackgroundTasks.StartJob(
-                "retry announcement",
-                () => NotifyAsync(table, node, request, warnsIfMissed: !needsMajority)
-            );
-        }
+        NotifyAllInBackground(table, quorum, request);
 
-        // Send it once more, which is harmless, to collect the responses of a quorum. A ReadRound does that for any
-        // request, and calls the responses records.
+        // Those responses are discarded. So send it once more, which is harmless, and collect a quorum of responses.
+        // A ReadRound does that for any request, although it calls the responses records.
         var localResponse = services.Local.Attempts.Announce(payload);
         var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);
@@ -124,15 +123,39 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
         // The responses prove something only if the replicas can recognize the earlier attempts by their idempotency
         // key, and if they overlap the quorum of each. That takes a majority, of a replica set that has not changed.
-        var hasMajority = needsMajority && quorum.IsReachedBy(MaskOfResponded(responses));
+        var hasMajority = quorum.RequiresMajority && quorum.IsReachedBy(MaskOfResponded(responses));
         var isConclusive =
             retry.HasSameKey && hasMajority && services.ReplicasOf(partition).Version == replicaSet.Version;
-        return isConclusive ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
+        return isConclusive ? ConcludeFrom(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
+    }
+
+    /// <summary>
+    /// Sends the announcement to every other replica, because with w=1 an earlier attempt may read from any single one.
+    /// If the write needs a majority, any two quorums overlap, so a replica that misses it is no cause for a warning.
+    /// </summary>
+    private void NotifyAllInBackground(string table, Quorum quorum, ReplicaRequest request)
+    {
+        var warnsIfMissed = !quorum.RequiresMajority;
+        foreach (var node in quorum.ReplicaSet.Nodes.Where(node => node != services.Options.Node))
+        {
+            BackgroundTasks.StartJob("retry announcement", () => NotifyAsync(table, node, request, warnsIfMissed));
+        }
     }
 
     /// <summary>A bit for each replica that has responded, by its index. The others have a null response.</summary>
-    private static ulong MaskOfResponded(ReadOnlyMemory<byte>?[] responses) =>
-        responses.Index().Aggregate(0ul, (mask, one) => one.Item is null ? mask : mask | (1ul << one.Index));
+    private static ulong MaskOfResponded(ReadOnlyMemory<byte>?[] responses)
+    {
+        var mask = 0ul;
+        for (var index = 0; index < responses.Length; index++)
+        {
+            if (responses[index] is not null)
+            {
+                mask |= 1ul << index;
+            }
+        }
+
+        return mask;
+    }
 
     /// <summary>
     /// Returns the attempt that the replicas can order after the earlier ones; null if there is none. Warns if some
@@ -142,7 +165,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     {
         if (!CanAllMembersOrderAttempts)
         {
-            Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
+            WarnOfLateAttempt(table, "retries are ordered only after 'raftctl upgrade finish'");
             return null;
         }
 
@@ -150,7 +173,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         // warning, which stops at least the earlier attempts that had the same key.
         if (!retry.HasSameKey || options.Attempt is null)
         {
-            Warn(table, "the client does not send all attempts under one idempotency key, with their age");
+            WarnOfLateAttempt(table, "the client does not send all attempts under one idempotency key, with their age");
         }
 
         // The age 0 marks a first attempt, which has no earlier ones to stop.
@@ -174,13 +197,13 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
         if (warnsIfMissed && response is not { IsAccepted: true })
         {
-            Warn(table, $"{node} can't be notified of the retry, and the write needs no majority");
+            WarnOfLateAttempt(table, $"{node} can't be notified of the retry, and the write needs no majority");
         }
     }
 
-    private void Warn(string table, string reason)
+    private void WarnOfLateAttempt(string table, string reason)
     {
-        if (TryStartWarning(ref _warnedAt))
+        if (TryStartWarning(ref _warnedOfLateAttemptAt))
         {
             LossWarnings.LateAttempt(services.Logger, table, reason);
         }
@@ -202,8 +225,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </summary>
     private static bool DependsOnAge(RetryInfo announced)
     {
-        // ApplyTraces has turned the retry into a first attempt, because no replica remembers an earlier one. With too
-        // low an age, they may have wrongly concluded that their logs reach back far enough.
+        // The retry now counts as a first attempt, because no replica remembers an earlier one. But replicas remember
+        // only recent attempts, and have judged by the age that the first one was recent enough.
         if (announced.Kind == RetryKind.First)
         {
             return true;
@@ -228,7 +251,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// replica, <c>None</c> if none has, and <c>Unknown</c> if the replica may have forgotten it. With <c>Read</c>, the
     /// state is a number that identifies the row as it was then.
     /// </summary>
-    private static RetryInfo ApplyTraces(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
+    private static RetryInfo ConcludeFrom(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
     {
         if (responses.TrueForAll(response => response.Span[0] == (byte)AttemptTrace.None))
         {

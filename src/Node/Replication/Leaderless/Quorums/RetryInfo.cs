@@ -113,36 +113,19 @@ internal sealed record RetryInfo(RetryKind Kind)
             return latest > revision || mayBeDeletedAndForgotten;
         }
 
-        // Two: the replicas remember the row's state from when an earlier attempt read it.
+        // Two: the replicas remember the row's state from when an earlier attempt read it. An equal state proves
+        // nothing for a missing row, because a tombstone may have been written and forgotten meanwhile.
         if (StatesBefore.Count > 0)
         {
-            if (!StatesBefore.Contains(ReplicaRecord.StateOf(record)))
+            var hasChanged = !StatesBefore.Contains(ReplicaRecord.StateOf(record));
+            if (hasChanged || !isMissing)
             {
-                return true;
-            }
-
-            // The state is the same. That proves nothing for a missing row, because a tombstone may have been written
-            // and forgotten meanwhile.
-            if (!isMissing)
-            {
-                return false;
+                return hasChanged;
             }
         }
 
-        // Three: the age that the client has sent. It is the least reliable, because it excludes the retry's time in
-        // transit, and so makes the first attempt look later than it was.
-        if (FirstAttemptAt(now) is not { } first)
-        {
-            // Without any evidence, the retry is let through.
-            return false;
-        }
-
-        // A missing row may have been deleted as late as the latest tombstone that was removed.
-        var changedAt = isMissing ? floor : latest;
-
-        // The other writer's clock may be slow. With a first attempt at 12:00:10 and a skew of 1 s, a write that is
-        // stamped 12:00:09 may have come after it.
-        return changedAt > 0 && changedAt >= first - clock.Skew;
+        // Three: the age that the client has sent. A missing row may have been deleted as late as the floor.
+        return MayBeAfterFirstAttempt(changedAt: isMissing ? floor : latest, now, clock.Skew);
     }
 
     /// <summary>
@@ -160,6 +143,24 @@ internal sealed record RetryInfo(RetryKind Kind)
         // it. States from a majority rule that out. With fewer, the write's time must show that it came later. Without
         // an age, that comparison is false.
         return isNewerThanWasRead && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
+    }
+
+    /// <summary>
+    /// Whether, by the client's age, a change may have followed the first attempt. <paramref name="changedAt"/> is 0
+    /// for no change. The age is weak evidence: it excludes the retry's time in transit, and so makes the first attempt
+    /// look later than it was.
+    /// </summary>
+    private bool MayBeAfterFirstAttempt(long changedAt, long now, long skew)
+    {
+        if (FirstAttemptAt(now) is not { } firstAttemptAt)
+        {
+            // Without any evidence, the retry is let through.
+            return false;
+        }
+
+        // The other writer's clock may be slow. With a first attempt at 12:00:10 and a skew of 1 s, a write that is
+        // stamped 12:00:09 may have come after it.
+        return changedAt > 0 && changedAt >= firstAttemptAt - skew;
     }
 
     /// <summary>Reads a parameter; null if it is missing.</summary>

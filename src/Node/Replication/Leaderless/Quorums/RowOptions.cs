@@ -25,10 +25,10 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
     public WriteAttempt? Attempt { get; init; }
 
-    /// <summary>Is charged for the record that the request reads; null for none.</summary>
+    /// <summary>Charges the record that the request reads to its caller's limits; null for no charge.</summary>
     public IRowMeter? Meter { get; init; }
 
-    /// <summary>Whether the request stores that record again, instead of replacing it.</summary>
+    /// <summary>Whether that record is charged as rewritten, because the request stores its content again.</summary>
     public bool RewritesRecord { get; init; }
 
     /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
@@ -66,6 +66,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         // While a partition moves, a request also needs a quorum of its future owners. Next has one bit for each.
         var neededNext = replicaSet.IsMoving ? Resolve(requested, BitOperations.PopCount(replicaSet.Next)) : 0;
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect: a read ignores the future owners.
         neededNext = !isWrite && Mutant.Is(PlacementMutants.ReadOldOnly) ? 0 : neededNext;
 #endif
         var needed = Resolve(requested, Math.Max(1, replicaSet.Replicas));
@@ -77,10 +78,9 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// </summary>
     private int Resolve(int? requested, int owners)
     {
-        var majority = (owners / 2) + 1;
         if (requested is not { } count || count == Majority)
         {
-            return majority;
+            return MajorityOf(owners);
         }
 
         if (count == All)
@@ -88,22 +88,25 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
             return owners;
         }
 
-        // After n was lowered, a partition keeps its former owners until it has moved. A number that means all or a
-        // majority of n must then mean all or a majority of those owners, or reads and writes might not overlap. For
-        // example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1 still needs 1.
-        if (N is { } n && owners > n)
-        {
-            if (count > 1 && count == n)
-            {
-                return owners;
-            }
+        return N is { } n && owners > n ? ResolveAfterNWasLowered(count, n, owners) : Math.Min(count, owners);
+    }
 
-            if (count > n / 2)
-            {
-                return Math.Max(count, majority);
-            }
+    /// <summary>
+    /// Resolves a number for a partition that still has more owners than its table's n, because it has yet to move. A
+    /// number that means all or a majority of n must mean all or a majority of those owners, or reads and writes might
+    /// not overlap. For example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1 needs 1.
+    /// </summary>
+    private static int ResolveAfterNWasLowered(int count, int n, int owners)
+    {
+        var meansAll = count > 1 && count == n;
+        if (meansAll)
+        {
+            return owners;
         }
 
-        return Math.Min(count, owners);
+        var meansMajority = count > n / 2;
+        return meansMajority ? Math.Max(count, MajorityOf(owners)) : Math.Min(count, owners);
     }
+
+    private static int MajorityOf(int owners) => (owners / 2) + 1;
 }

@@ -49,12 +49,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         CancellationToken cancellation
     )
     {
-        // A storage key is the table's id (Created) followed by the row's key. An empty end means the end of the table.
-        var range = new StorageKeyRange(
-            StorageKeys.Of(table.Created, keys.Start.Span),
-            keys.End.IsEmpty ? StorageKeyRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
-            descending
-        );
+        var range = ToStorageRange(table, keys, descending);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         // Reserve for the length of the local page. For a placed table there is none to go by, so assume a full page.
         var length = Partitions.IsPlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
@@ -138,7 +133,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             var replicaSet = services.ReplicasOf(table.Created);
             var quorum = options.WithDefaultsOf(table).QuorumOf(replicaSet, isWrite: false);
             // The local replica counts if this node is a voter, and its replica is complete enough for this quorum.
-            var localCounts = replicaSet.LocalIndex >= 0 && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
+            var localCounts =
+                replicaSet.IncludesThisNode && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
 
             // If the local replica does not count, the others compare with an empty page, and so send all their rows.
             var localPage = localCounts ? ReplicaPage.Read(replica, range) : new ReplicaPage(range, []);
@@ -151,14 +147,28 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 return (null, dropped);
             }
 
-            if (services.ReplicasOf(table.Created).Version == replicaSet.Version)
+            var haveVotersChanged = services.ReplicasOf(table.Created).Version != replicaSet.Version;
+            if (haveVotersChanged)
             {
-                // This requires the quorum, or one page for a sloppy read.
-                return quorum.MayContinueWith(pages.Count)
-                    ? (pages, null)
-                    : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
+                continue;
             }
+
+            // This requires the quorum, or one page for a sloppy read.
+            return quorum.MayContinueWith(pages.Count)
+                ? (pages, null)
+                : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
         }
+    }
+
+    /// <summary>Converts a range of row keys to storage keys, which start with the table's id.</summary>
+    private static StorageKeyRange ToStorageRange(Table table, KeyRange keys, bool descending)
+    {
+        var tableId = table.Created;
+        var from = StorageKeys.Of(tableId, keys.Start.Span);
+
+        // An empty end means the end of the table.
+        var to = keys.End.IsEmpty ? StorageKeyRange.Of(tableId).To : StorageKeys.Of(tableId, keys.End.Span);
+        return new StorageKeyRange(from, to, descending);
     }
 
     /// <summary>
@@ -174,15 +184,15 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         CancellationToken cancellation
     )
     {
-        var others = new Queue<string>(
+        var notYetQueried = new Queue<string>(
             services
                 .Peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads)
-                .Select(at => quorum.ReplicaSet.Nodes[at])
+                .Select(index => quorum.ReplicaSet.Nodes[index])
         );
         var pending = new List<(string Node, Task<ReplicaPage?> Page)>();
         while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
-            if (others.TryDequeue(out var node))
+            if (notYetQueried.TryDequeue(out var node))
             {
                 pending.Add((node, FetchAsync(quorum, node, localPage)));
             }
@@ -191,17 +201,17 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 // No replica is left to query or to wait for.
                 break;
             }
-            else if (quorum.MayContinueWith(pages.Count) && pending.TrueForAll(one => IsDown(one.Node)))
+            else if (quorum.MayContinueWith(pages.Count) && pending.TrueForAll(fetch => IsDown(fetch.Node)))
             {
                 // A sloppy read has a page, and the remaining replicas seem down.
                 break;
             }
 
             // Wait for a response. A timeout or a cancellation only ends the wait, and the loop decides what follows.
-            Task any = Task.WhenAny(pending.Select(one => one.Page));
+            Task any = Task.WhenAny(pending.Select(fetch => fetch.Page));
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            foreach (var ended in pending.FindAll(one => one.Page.IsCompleted))
+            foreach (var ended in pending.FindAll(fetch => fetch.Page.IsCompleted))
             {
                 pending.Remove(ended);
                 if (await ended.Page.ConfigureAwait(false) is not { } page)
@@ -254,7 +264,9 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             return null;
         }
 
-        var rows = differing.Select((storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray()));
+        var rows = differing.Select(
+            (storageKey, index) => new StoredReplicaRow(storageKey, records[index].Record.ToArray())
+        );
         return covered with { Rows = [.. rows] };
     }
 
@@ -282,8 +294,16 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             }
         }
 
-        // The rest starts where the page ended. Its bounds are row keys, without the table's id.
-        var covered = page.Range;
+        return new RowPage(live, RemainingKeys(keys, range, covered: page.Range)) { Skipped = skipped };
+    }
+
+    /// <summary>
+    /// The row keys that are left to scan after a page; null after the last one. <paramref name="range"/> is
+    /// <paramref name="keys"/> as storage keys, and <paramref name="covered"/> is the page's part of it.
+    /// </summary>
+    private static KeyRange? RemainingKeys(KeyRange keys, StorageKeyRange range, StorageKeyRange covered)
+    {
+        // The rest starts where the page ended. Cutting off the table's id turns that storage key into a row key.
         var rest = range.Descending
             ? keys with
             {
@@ -294,6 +314,6 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 Start = covered.To.AsMemory(StorageKeys.PrefixLength),
             };
         var isLastPage = range.After(covered).IsEmpty;
-        return new RowPage(live, isLastPage ? null : rest) { Skipped = skipped };
+        return isLastPage ? null : rest;
     }
 }

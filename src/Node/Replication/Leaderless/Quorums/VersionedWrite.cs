@@ -57,9 +57,8 @@ internal readonly record struct VersionedWrite(
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node writes a row of a placed table whose partition it does not own. It then gets a new origin each
-    /// time that it has delivered such rows to the owners and removed them, because a stamp claims that its origin has
-    /// all its earlier writes of the row. So these writes can add many origins to a row.
+    /// Whether this node writes a row of a placed table without owning its partition. A stand-in removes such rows once
+    /// it has delivered them to the owners, and then takes a new origin. So it can add many origins to one row.
     /// </summary>
     public bool IsStandIn { get; init; }
 
@@ -70,14 +69,12 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public bool MaySkipReadQuorum(Quorum quorum)
     {
-        var hasStandIns = quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true };
-
         // A put has its value. Defaults is the row that steps start from if they find none.
         var bringsCompleteRow = Request.Value is not null || Request.Defaults is not null;
 
         // A delete needs no read if it wins by its time alone, or its context names the versions that it removes.
         var deletesUnread = Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null);
-        return hasStandIns && (bringsCompleteRow || deletesUnread);
+        return quorum.AllowsStandIns && (bringsCompleteRow || deletesUnread);
     }
 
     /// <summary>
@@ -88,9 +85,9 @@ internal readonly record struct VersionedWrite(
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
     {
-        // A known retry was checked before, by LeaderlessRows. For steps, MergedWrite rejects a possible retry that
-        // could add to a sum twice.
-        if (Request is not { Retry.Kind: RetryKind.Maybe, Steps: null })
+        // The other cases are checked elsewhere: a known retry by LeaderlessRows, and steps by MergedWrite.
+        var isPossibleRetry = Request.Retry is { Kind: RetryKind.Maybe };
+        if (!isPossibleRetry || Request.Steps is not null)
         {
             return false;
         }
@@ -114,23 +111,13 @@ internal readonly record struct VersionedWrite(
     {
         // row.Seen is the row's version vector, and Latest is the time of the newest write in it.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
-
-        // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
-        var time = Request.Retry?.FirstAttemptAt(Clock.Now) is { } first
-            ? Math.Max(first, latest + 1)
-            : Clock.Next(latest);
-
-        // A write that has stalled is dated back, but stays later than what it has read. For example, it reads at 10 s
-        // and continues at 15 s. With the time 15 s, it would replace a write that another client made at 12 s.
-        if (time - StartedAt > MaxDelayMicroseconds)
-        {
-            time = Math.Max(StartedAt, latest + 1);
-        }
+        var time = ChooseTimeAfter(latest);
 
         // The exception is a stored row with the maximum time, for which latest + 1 overflows.
         Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect: the stamp ignores what the write has read.
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif
         var version = BuildVersion(row, Stamp.At(time, origin));
@@ -174,6 +161,23 @@ internal readonly record struct VersionedWrite(
 
         // Steps that specify no TTL keep the row's expiry.
         return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
+    }
+
+    /// <summary>
+    /// Chooses the time of a write in a table where the newest version wins. It is normally now, and always after
+    /// <paramref name="latest"/>. A retry or a stalled write is dated back, to lose to the writes that overtook it.
+    /// </summary>
+    private long ChooseTimeAfter(long latest)
+    {
+        // A retry uses the time of its first attempt.
+        var time = Request.Retry?.FirstAttemptAt(Clock.Now) is { } firstAttemptAt
+            ? Math.Max(firstAttemptAt, latest + 1)
+            : Clock.Next(latest);
+
+        // A stalled write uses the time of its read. For example, it reads at 10 s and continues at 15 s. With the time
+        // 15 s, it would replace a write that another client made at 12 s.
+        var hasStalled = time - StartedAt > MaxDelayMicroseconds;
+        return hasStalled ? Math.Max(StartedAt, latest + 1) : time;
     }
 
     /// <summary>Replaces the versions that the client has read, and keeps the others next to the new one.</summary>

@@ -10,6 +10,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// It also reports isolated writes to <see cref="IsolatedWrites"/>: those that may be acknowledged although they reach
 /// no majority. The majority may have dropped the table meanwhile, and such rows are then saved to a file.
+/// <para>
+/// The base class counts the responses, and completes the task on which the request waits.
+/// </para>
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="write">The request that the replicas get.</param>
@@ -42,11 +45,11 @@ internal sealed class WriteRound(
         }
 
         // The hint is only a key, and the row is read from the local replica when it is sent. So if this node is no
-        // replica of the row (LocalIndex is -1), AddHint also stores the row here.
+        // replica of the row, AddHint also stores the row here.
         handOff.AddHint(
             Quorum.ReplicaSet.Nodes[replicaIndex],
             write,
-            isStoredLocally: Quorum.ReplicaSet.LocalIndex >= 0
+            isStoredLocally: Quorum.ReplicaSet.IncludesThisNode
         );
         // A hint is no disk, so it does not count toward the quorum.
         var isCounted = false;
@@ -90,12 +93,16 @@ internal sealed class WriteRound(
     /// <summary>Counts a failed replica, and reports the write as isolated once it can't reach a majority.</summary>
     private void RecordFailure()
     {
-        var replicaSet = Quorum.ReplicaSet;
-        // A write that needs a majority is not acknowledged without one, so it is never isolated.
-        var needsMajority = !Quorum.IsSloppy && Quorum.Needed >= replicaSet.Majority;
+        // A write that requires a majority is not acknowledged without one, so it is never isolated.
+        if (Quorum.RequiresMajority)
+        {
+            return;
+        }
+
         // With 5 replicas, a majority is 3, so the third failure rules it out.
+        var replicaSet = Quorum.ReplicaSet;
         var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
-        if (!needsMajority && Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
+        if (Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
         {
             // After a drop, all rows that were written from the tracked time on are saved. So that time must not be
             // later than this write's stamp, which is the latest time in its record's version vector (Seen).

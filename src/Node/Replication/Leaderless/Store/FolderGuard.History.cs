@@ -3,9 +3,11 @@ using System.Collections.Concurrent;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Adopts a replica's folder from a former history of the cluster: one from before a recovery or a restore. A table's
-/// id is the revision that created it, and the new history reuses the revisions after the fork, the last one that both
-/// share. So the folder must drop its later tables, or their rows would show up in other tables.
+/// The class checks that this node's replica folder is the one that the cluster knows. This part adopts a folder from a
+/// former history of the cluster: one from before a recovery or a restore. A table's id is the revision that created
+/// it, and the new history reuses the revisions after the fork, the last one that both share. So the folder must drop
+/// its later tables, or their rows would show up in other tables. <c>local</c> opens the folder, and <c>gossip</c>
+/// knows whether it awaits adoption.
 /// <para>
 /// For example, the cluster is recovered at revision 100, and a folder has the tables 80 and 110. It keeps 80, and
 /// drops 110. It learns the fork from the cluster's lineage, the list of its former histories, which the other nodes
@@ -45,13 +47,18 @@ internal sealed partial class FolderGuard
     private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
-    /// The fork of a folder that was set aside, so that only its tables up to there are merged back. If the fork is
-    /// unknown, none is.
+    /// The fork of a folder that was set aside, and whose rows an operator wants merged back. Only its tables up to the
+    /// fork are merged. If the fork is unknown, no table is.
     /// </summary>
-    public long LastSharedRevision(LocalReplica aside) =>
-        FolderMetadata.Of(aside, options.Node) is { } metadata
-            ? FindFork(metadata, hasRunHere: local.HasServed(aside)) ?? SharesNothing
-            : SharesNothing;
+    public long LastSharedRevision(LocalReplica aside)
+    {
+        if (FolderMetadata.Of(aside, options.Node) is not { } metadata)
+        {
+            return SharesNothing;
+        }
+
+        return FindFork(metadata, hasRunHere: local.HasServed(aside)) ?? SharesNothing;
+    }
 
     /// <summary>
     /// Adopts a folder of a former history, and drops its tables that the cluster does not share. It can't while no
@@ -82,15 +89,7 @@ internal sealed partial class FolderGuard
             await replica.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
 
-            // A recovery leaves one voter: the node whose folder the operator chose. Record this run (opening of the
-            // folder) for PredatesRecoveryFromThisFolder.
-            var isOnlyVoterAfterRecovery = WasRecovered && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 };
-            if (isOnlyVoterAfterRecovery)
-            {
-                await replica
-                    .StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run))
-                    .ConfigureAwait(false);
-            }
+            await RecordIfRecoveredFromThisFolderAsync(replica).ConfigureAwait(false);
         }
 
         WarnIfTablesAreUnproven(replica, former, fork);
@@ -99,6 +98,18 @@ internal sealed partial class FolderGuard
         gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
         await gossip.PersistAsync().ConfigureAwait(false);
         return true;
+    }
+
+    /// <summary>
+    /// A recovery leaves one voter: the node whose folder the operator chose. On that node, this stores the id of the
+    /// current run (opening of the folder), for <see cref="PredatesRecoveryFromThisFolder"/>.
+    /// </summary>
+    private Task RecordIfRecoveredFromThisFolderAsync(LocalReplica replica)
+    {
+        var isOnlyVoterAfterRecovery = WasRecovered && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 };
+        return isOnlyVoterAfterRecovery
+            ? replica.StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run))
+            : Task.CompletedTask;
     }
 
     /// <summary>
@@ -144,10 +155,7 @@ internal sealed partial class FolderGuard
     /// <summary>
     /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's.
     /// </summary>
-    /// <remarks>
-    /// The decision waits until this node's history id is final. With an empty log, the cluster id stands in for it. So
-    /// it is final if it differs from the cluster id, or if the log has got as far as a table without a leader.
-    /// </remarks>
+    /// <returns>Null until this node's log is long enough to tell which history it is of.</returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
@@ -155,6 +163,8 @@ internal sealed partial class FolderGuard
             return tables.Leaderless.Count > 0 ? SharesAll : null;
         }
 
+        // While the log is empty, the cluster id stands in for the history id. The id is the real one once it differs
+        // from the cluster id, or the log has got as far as a table without a leader.
         var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
         return isHistoryIdFinal ? SharesNothing : null;
     }

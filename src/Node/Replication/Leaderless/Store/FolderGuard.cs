@@ -16,6 +16,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// has written, and they send that back.</item>
 /// </list>
 /// </summary>
+/// <param name="options">The settings.</param>
+/// <param name="nodes">The members, and the id of the cluster's current history.</param>
+/// <param name="tables">The table definitions.</param>
+/// <param name="local">Opens this node's folder.</param>
+/// <param name="gossip">The state that every frame reports: the members, and the progress of tombstone sweeps.</param>
+/// <param name="layouts">Caches which disks own the partitions of placed tables.</param>
+/// <param name="logger">Where a rollback is reported.</param>
 internal sealed partial class FolderGuard(
     LeaderlessOptions options,
     IReplicaNodes nodes,
@@ -57,23 +64,23 @@ internal sealed partial class FolderGuard(
             throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
         }
 
-        // FormerHistory is set while this folder waits for its adoption. That needs the cluster's lineage, so take it
-        // from the sender even if the frame is then ignored.
+        // Case 1: the folder is of a former history, and awaits its adoption. That needs the list of the cluster's
+        // former histories (its lineage), so take it from the sender even if the frame is then ignored.
         LearnLineage(sender);
         if (gossip.FormerHistory is not null)
         {
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
         }
 
-        // Sweeps advance only once every member has stored their progress. If the sender's minimum generation is above
-        // this folder's generation anyway, the folder was rolled back past a sweep. This call does not return.
+        // Case 2: the sender's tombstone sweeps are further than this folder has stored. Sweeps wait for every member,
+        // so the folder was rolled back past one. FailAsRolledBack does not return.
         if (gossip.HasMissedDeletes(gossipState))
         {
             local.FailAsRolledBack("was rolled back to an older state, and could bring deleted rows back");
         }
 
-        // If it was rolled back a little, RenewAsync gives it a new disk id. Several frames may prove the same
-        // rollback, and only the first one gets true.
+        // Case 3: the folder was rolled back a little, and RenewAsync gives it a new disk id. Several frames may prove
+        // the same rollback, and only the first one gets true.
         var replica = local.Open();
         if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
         {

@@ -4,9 +4,11 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The metadata that detects a rollback of the folder, and the list of dropped tables. Each opening of the folder is a
-/// run. A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes remember
-/// the mark, and send it back to be checked. The disk is named by <see cref="Origin"/>, the replica's random id.
+/// The class is this node's replica of the tables without a leader: a log (<c>_log</c>) and a RocksDB store
+/// (<c>_store</c>), which one writer thread changes. This part keeps the metadata that detects a rollback of its
+/// folder, and the list of dropped tables. Each opening of the folder is a run. A mark says how far the replica has
+/// written: its disk (named by <see cref="Origin"/>, the replica's random id), its run, and a position in its log.
+/// Other nodes remember the mark, and send it back to be checked.
 /// <para>A position alone would not do. For example, run 1 writes up to 500, and the folder is then rolled back to 400.
 /// Run 2 opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the loss, because in
 /// this folder run 1 ended at 400.</para>
@@ -67,11 +69,13 @@ internal sealed partial class LocalReplica
             // The mark is of another disk of this node. That is normal if this disk has replaced it. But if that disk
             // is the newer one, an old folder has been put back, and the rows that the newer one wrote are missing.
             var hasOtherDiskWritten = mark.Position > 0;
-            return hasOtherDiskWritten && mark.Run > Volatile.Read(ref _firstRunId);
+            return hasOtherDiskWritten && IsAfterThisDiskBegan(mark.Run);
         }
 
         return mark.Position > EndOfRun(mark.Run);
     }
+
+    private bool IsAfterThisDiskBegan(ulong runId) => runId > Volatile.Read(ref _firstRunId);
 
     /// <summary>
     /// The position at which a run ended in this folder's log: where the next run was opened, or the last write for the

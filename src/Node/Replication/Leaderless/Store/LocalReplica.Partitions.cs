@@ -5,8 +5,14 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// What the replica keeps for placed tables: their layouts (which disks own which partitions), and each partition's
-/// origin and write counter.
+/// The class is this node's replica of the tables without a leader. This part has what it keeps for placed tables:
+/// <list type="bullet">
+/// <item>In memory, counters of writes, which show cheaply that a partition or table is unchanged.</item>
+/// <item>On disk, each table's layout: which disks own which partitions.</item>
+/// <item>On disk, an origin (writer id) for each partition from which rows were removed here. The other partitions use
+/// the replica's <see cref="Origin"/>.</item>
+/// </list>
+/// <c>_store</c> is the RocksDB store. Only the writer thread changes it, so changes are queued for that thread.
 /// </content>
 internal sealed partial class LocalReplica
 {
@@ -49,7 +55,7 @@ internal sealed partial class LocalReplica
 
     /// <summary>Replaces a table's layout on the disk, through the writer's queue.</summary>
     public Task StoreLayoutAsync(long table, Func<byte[]> layout) =>
-        EnqueueAsync(writes: [], () => StoreMetadata(LayoutKey(table), layout()));
+        RunOnWriterAsync(() => StoreMetadata(LayoutKey(table), layout()));
 
     /// <summary>
     /// The origin with which the replica stamps versions in a partition. A stamp claims that its writer has seen all
@@ -59,6 +65,7 @@ internal sealed partial class LocalReplica
     public ulong OriginOf(long partition)
     {
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect: a partition keeps its origin after a removal.
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.OriginOutlivesPartition))
         {
             return Origin;
@@ -83,13 +90,8 @@ internal sealed partial class LocalReplica
     /// generates a new origin for it. The metadata is <c>origin:u64, generation:i64</c>.
     /// </summary>
     public Task RecordRemovalAsync(long partition, long generation) =>
-        EnqueueAsync(
-            writes: [],
-            () =>
-                StoreMetadata(
-                    StorageKeys.MetadataKeyOf(partition),
-                    [.. NewOrigin(), .. BitConverter.GetBytes(generation)]
-                )
+        RunOnWriterAsync(() =>
+            StoreMetadata(StorageKeys.MetadataKeyOf(partition), [.. NewOrigin(), .. BitConverter.GetBytes(generation)])
         );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
@@ -108,12 +110,13 @@ internal sealed partial class LocalReplica
     private static byte[] LayoutKey(long table) =>
         [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, number: 0)), .. "layout"u8];
 
+    /// <summary>Raises the counters for a changed row. Only the writer thread calls it, so it needs no lock.</summary>
     private void CountWrite(byte[] storageKey)
     {
         var partition = StorageKeys.PartitionOf(storageKey);
         if (StorageKeys.IsPlaced(partition))
         {
-            // In this order: a reader that sees a wider counter rise must find the narrower one raised.
+            // In this order, so that a reader which sees the table's counter rise finds the partition's raised too.
             var table = StorageKeys.TableOf(partition);
             _writeCounts[partition] = WriteCountOf(partition) + 1;
             _writeCounts[table] = WriteCountOf(table) + 1;

@@ -5,9 +5,11 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The writer thread, which turns the queued batches into log entries and applies them. A batch comes from one caller.
-/// It has either changes of rows, or an exclusive action that writes its own entry, as for metadata. LocalReplica.cs
-/// adds the batches to <c>_waiting</c>, under the lock <c>_gate</c>.
+/// The class is this node's replica of the tables without a leader: a write-ahead log (<c>_log</c>) and a RocksDB store
+/// (<c>_store</c>). This part is the one thread that writes both. Callers add batches to <c>_waiting</c>, under the
+/// lock <c>_gate</c>. The thread takes all of them, computes the new records, appends those to the log as one entry,
+/// syncs it, applies it to the store, and completes the callers. A batch has either changes of rows, or an exclusive
+/// action that writes its own entry, as for metadata.
 /// </content>
 internal sealed partial class LocalReplica
 {
@@ -117,26 +119,34 @@ internal sealed partial class LocalReplica
     {
         while (batches.Count > 0)
         {
-            var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
-            var batchCount = ComputeNextEntry(batches, changed);
-            if (changed.Count > 0)
+            var batchCount = WriteFirstBatches(batches);
+            for (var index = 0; index < batchCount; index++)
             {
-                StoreRecords(changed);
-            }
-            else if (batchCount == 0)
-            {
-                // No batch was run, because the first one is an exclusive action.
-                batchCount = 1;
-                batches[0].ExclusiveAction!();
-            }
-
-            for (var at = 0; at < batchCount; at++)
-            {
-                batches[at].OnCompleted(true);
+                batches[index].OnCompleted(true);
             }
 
             batches.RemoveRange(0, batchCount);
         }
+    }
+
+    /// <summary>Runs the first batch if it is an exclusive action, or else as many as share a log entry.</summary>
+    /// <returns>How many batches it has written.</returns>
+    private int WriteFirstBatches(List<ReplicaWrites> batches)
+    {
+        if (batches[0].ExclusiveAction is { } action)
+        {
+            action();
+            return 1;
+        }
+
+        var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
+        var batchCount = ComputeNextEntry(batches, changed);
+        if (changed.Count > 0)
+        {
+            StoreRecords(changed);
+        }
+
+        return batchCount;
     }
 
     /// <summary>
@@ -193,9 +203,9 @@ internal sealed partial class LocalReplica
     {
         var bytes = 0L;
         var storedBytes = 0L;
-        for (var at = 0; at < batch.Writes.Count; at++)
+        for (var index = 0; index < batch.Writes.Count; index++)
         {
-            var (storageKey, change) = batch.Writes[at];
+            var (storageKey, change) = batch.Writes[index];
             // Skip a row whose table was dropped after the change was queued.
             if (!_tables.Has(StorageKeys.TableOf(storageKey)))
             {
@@ -211,7 +221,7 @@ internal sealed partial class LocalReplica
             // A change returns the very memory that it was given if it has nothing to write. Results is null unless
             // the caller needs the new records.
             var next = change(current);
-            batch.Results?[at] = next;
+            batch.Results?[index] = next;
             if (!next.Equals(current))
             {
                 changed[storageKey] = next;

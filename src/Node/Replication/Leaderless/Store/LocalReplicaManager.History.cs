@@ -3,10 +3,14 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Drops the tables that a recovery has lost. A recovery starts a new history of the cluster, which reuses the
-/// revisions after the fork, the last one that both histories share. A table's id is the revision that created it, so
-/// the ids are reused too. <see cref="FolderGuard"/> finds the fork. The served tables are those for which this node
-/// may have acknowledged writes. Their list is stored outside the replica's folder, so it survives the folder's loss.
+/// The class opens this node's replica, and knows for which tables it may have lost rows. This part drops the tables
+/// that a recovery has lost. A recovery starts a new history of the cluster, which reuses the revisions after the fork,
+/// the last one that both histories share. A table's id is the revision that created it, so the ids are reused too.
+/// With the fork 100, for example, the folder keeps table 80 and drops table 110.
+/// <para>
+/// <c>_servedTables</c> lists, outside the folder, the tables for which this node may have acknowledged writes. A
+/// listed table that the folder lacks counts as lost, and serves no reads until the other replicas have refilled it.
+/// </para>
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
@@ -59,15 +63,7 @@ internal sealed partial class LocalReplicaManager
     {
         var replica = Open();
         var afterFork = replica.Tables.States.Keys.Where(table => table > fork).ToList();
-
-        // The cluster may have its own table with the id of one that is dropped here. This node may have acknowledged
-        // writes to that table, in a folder that the present one has replaced. So the id stays on the list of served
-        // tables, which makes its replica start as incomplete. The exception is a certain fork in a cluster without
-        // other voters, where no node could refill the replica.
-        var mayHaveLostWrites = !isForkCertain || nodes.Current.Others.Any();
-        List<long> stillServed = mayHaveLostWrites
-            ? [.. definitions.FullyReplicated.Select(table => table.Created)]
-            : [];
+        var stillServed = TablesThatStayListed(isForkCertain);
         _servedTables.Add(afterFork.Intersect(stillServed));
         foreach (var table in afterFork)
         {
@@ -76,7 +72,8 @@ internal sealed partial class LocalReplicaManager
         }
 
         _servedTables.Remove(table => table > fork && !stillServed.Contains(table));
-        // The removal may also have hit tables that a lost disk of this node had, so list those again.
+
+        // If this node has lost a disk, the removal may have hit tables that were listed for that. List them again.
         RecordLostTables();
     }
 
@@ -86,7 +83,23 @@ internal sealed partial class LocalReplicaManager
         var replica = Open();
         SaveRowsToFile(replica, table);
         await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
-        _servedTables.Remove(one => one == table);
+        _servedTables.Remove(listed => listed == table);
+    }
+
+    /// <summary>
+    /// The ids that stay on the list of served tables even if the folder drops them: those of the cluster's own tables
+    /// that all voters store. This node may have acknowledged writes to such a table, in a folder that the present one
+    /// has replaced, so the others must refill it.
+    /// </summary>
+    private List<long> TablesThatStayListed(bool isForkCertain)
+    {
+        // Without other voters, no node could refill a table. So if the fork is certain, none stays listed.
+        if (isForkCertain && !nodes.Current.Others.Any())
+        {
+            return [];
+        }
+
+        return [.. definitions.FullyReplicated.Select(table => table.Created)];
     }
 
     /// <summary>

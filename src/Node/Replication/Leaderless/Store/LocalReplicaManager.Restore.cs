@@ -4,7 +4,11 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Imports the rows that a restore has left in the data folder, when the replica is first opened.</content>
+/// <content>
+/// The class opens this node's replica of the tables without a leader. This part completes a restore from a backup,
+/// which leaves the rows of those tables in a file of the data folder. The first opening imports that file, and makes
+/// this node the owner of all partitions.
+/// </content>
 internal sealed partial class LocalReplicaManager
 {
     /// <summary>

@@ -140,8 +140,8 @@ internal sealed partial class LocalReplicaManager(
         // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The tables of a former history don't count as served until FolderGuard has decided which of them remain.
-        // Otherwise WasServedByOlderRelease would be true at the next start, also for a folder that was moved here.
+        // The folder's tables count as served from now on. Those of a former history wait until FolderGuard has decided
+        // which of them remain. Listing them now would make WasServedByOlderRelease wrongly true at the next start.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
 
         // Delete the temporary files of backups that a crash has interrupted.

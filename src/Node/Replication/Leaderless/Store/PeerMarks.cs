@@ -53,7 +53,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
             }
 
             _hasChanged = false;
-            foreach (var (node, mark) in Marks().Where(one => members.Contains(one.Key)))
+            foreach (var (node, mark) in Marks().Where(entry => members.Contains(entry.Key)))
             {
                 FrameSender.WriteName(writer, node);
                 mark.Write(writer);

@@ -27,6 +27,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <summary>The id that stands for all histories before a recovery by a release that recorded no lineage.</summary>
     private const ulong Unrecorded = ulong.MaxValue;
 
+    /// <summary>What <see cref="IndexOf"/> returns for a history that is no ancestor.</summary>
+    private const int NoAncestor = -1;
+
     // The forks of a folder that keeps all of its tables, and of one that keeps none.
     private const long SharesAll = long.MaxValue;
     private const long SharesNothing = 0;
@@ -46,21 +49,24 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return SharesAll;
         }
 
-        // The index of the ancestor that the folder names; -1 for none.
-        var at = IndexOf(metadata.History);
-        if (at < 0)
-        {
-            // The folder may be from one of the histories that were never recorded.
-            at = IndexOf(Unrecorded);
-        }
-
+        var named = IndexOfAncestorNamedBy(metadata);
         if (!metadata.IsHistoryReliable)
         {
-            return InferForkOfOlderRelease(metadata, at, hasRunHere);
+            return InferForkOfOlderRelease(metadata, named, hasRunHere);
         }
 
         // A folder that names no ancestor is of another cluster, or from before a restore.
-        return at < 0 ? SharesNothing : Ancestors[at].Revision;
+        return named == NoAncestor ? SharesNothing : Ancestors[named].Revision;
+    }
+
+    /// <summary>
+    /// The index of the ancestor in which a folder says that it last ran, or <see cref="NoAncestor"/>. An unknown id
+    /// counts as one of the unrecorded histories, if there are any.
+    /// </summary>
+    private int IndexOfAncestorNamedBy(FolderMetadata metadata)
+    {
+        var index = IndexOf(metadata.History);
+        return index == NoAncestor ? IndexOf(Unrecorded) : index;
     }
 
     /// <summary>
@@ -73,18 +79,18 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// at 300. So it has run after the first recovery but never saw the second, whose fork applies.
     /// </remarks>
     /// <param name="metadata">The folder's metadata.</param>
-    /// <param name="at">The index of the ancestor that the folder names; -1 for none.</param>
+    /// <param name="named">The index of the ancestor that the folder names, or <see cref="NoAncestor"/>.</param>
     /// <param name="hasRunHere">Whether that release may have run the folder on this node.</param>
-    private long InferForkOfOlderRelease(FolderMetadata metadata, int at, bool hasRunHere)
+    private long InferForkOfOlderRelease(FolderMetadata metadata, int named, bool hasRunHere)
     {
         // A folder that names no ancestor, and has never run on this node, is of another cluster.
-        if (at < 0 && !hasRunHere)
+        if (named == NoAncestor && !hasRunHere)
         {
             return SharesNothing;
         }
 
         // The folder may have run in the history that it names, or in any later one. The newest comes first.
-        var possibleHistories = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        var possibleHistories = named == NoAncestor ? Ancestors : Ancestors[..(named + 1)];
         var configurationIndex = metadata.GossipState.Members.Configuration;
         var unseenForks = possibleHistories.Where(ancestor => ancestor.Index > configurationIndex).ToList();
         if (unseenForks.Count > 0)
@@ -111,7 +117,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         // The fork is known only once the recovery has applied the rest of the log. It then sets it with ForkedAt.
         List<Ancestor> ancestors = [new Ancestor(parent, Revision: SharesAll, Index: index)];
         // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors.
-        if (parentEpoch > 1 && earlier?.History != parent)
+        var wasParentRecovered = parentEpoch > 1;
+        var isLineageOfParentKnown = earlier?.History == parent;
+        if (wasParentRecovered && !isLineageOfParentKnown)
         {
             ancestors.Add(new Ancestor(Unrecorded, Revision: SharesAll, Index: 0));
         }
@@ -127,7 +135,10 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     public ReplicaLineage ForkedAt(long revision) =>
         this with
         {
-            Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
+            Ancestors =
+            [
+                .. Ancestors.Select(ancestor => ancestor with { Revision = Math.Min(ancestor.Revision, revision) }),
+            ],
         };
 
     /// <summary>Reads the lineage in a data folder; null when it has none.</summary>

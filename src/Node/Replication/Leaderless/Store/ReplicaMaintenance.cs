@@ -7,8 +7,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The background loop for tables without a leader. It keeps this node's replica in line with the table definitions,
 /// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
-/// It runs twice a second, so a pass without work must not walk the tables: see <see cref="JobInputs"/>.
 /// </summary>
+/// <remarks>
+/// It runs twice a second, so a pass without work must not walk the tables. A step that does remembers the
+/// <see cref="JobInputs"/> with which it last ran, a summary of the definitions, layouts and members. It is
+/// skipped while that stays the same.
+/// </remarks>
 /// <param name="services">The shared services.</param>
 /// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
 /// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
@@ -55,6 +59,7 @@ internal sealed class ReplicaMaintenance(
     /// <summary>The inputs with which the index of conflicts was last filled.</summary>
     private (JobInputs, long OverflowResets)? _indexedWith;
 
+    /// <summary>The present inputs of that index. <c>OverflowResets</c> rises when it must scan rows again.</summary>
     private (JobInputs, long OverflowResets) IndexInputs =>
         (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
 
