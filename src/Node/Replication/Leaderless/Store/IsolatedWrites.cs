@@ -15,12 +15,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger logger)
 {
     /// <summary>
-    /// For each such table, the time of its earliest write that reached no majority, in microseconds since 1970 like
-    /// all times here. It is loaded on first use, so that creating this object does not open the replica's folder.
+    /// For each such table, the period of its writes that reached no majority. It is loaded on first use, so that
+    /// creating this object does not open the replica's folder.
     /// </summary>
-    private readonly Lazy<ConcurrentDictionary<long, long>> _earliestWrite = new(() => Load(local.Open()));
+    private readonly Lazy<ConcurrentDictionary<long, Period>> _periods = new(() => Load(local.Open()));
 
-    /// <summary>Whether that dictionary has changed since <see cref="PersistAsync"/> last stored it.</summary>
+    /// <summary>Whether <see cref="PersistAsync"/> has something new to store.</summary>
     private volatile bool _isChanged;
 
     /// <summary>Records a write that reached too few replicas.</summary>
@@ -28,10 +28,12 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <param name="time">A time that is no later than the write's stamp.</param>
     public void Track(long table, long time)
     {
-        if (!_earliestWrite.Value.TryGetValue(table, out var since) || time < since)
+        var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || time < before.Earliest;
+        var after = _periods.Value.AddOrUpdate(table, new Period(time, time), (_, period) => period.Including(time));
+
+        // The second condition holds if another thread stopped tracking the table between the two lines above.
+        if (movesEarliest || after.Earliest != before.Earliest)
         {
-            // Another thread may have recorded an earlier time since the check, so take the minimum again.
-            _earliestWrite.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
             _isChanged = true;
         }
     }
@@ -39,15 +41,17 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>
     /// Stops tracking a table that other replicas still had at <paramref name="time"/>, as a majority write or a
     /// finished comparison shows. Isolated writes from before then preceded any drop, which may rightly remove them. If
-    /// the earliest one is later, this shows nothing, and the table stays tracked.
+    /// any isolated write is later, the table stays tracked.
     /// </summary>
     public void ConfirmTableExisted(long table, long time)
     {
-        if (
-            _earliestWrite.Value.TryGetValue(table, out var since)
-            && since < time
-            && _earliestWrite.Value.TryRemove(table, out _)
-        )
+        if (!_periods.Value.TryGetValue(table, out var period) || period.Latest >= time)
+        {
+            return;
+        }
+
+        // This removes nothing if another thread has extended the period since.
+        if (_periods.Value.TryRemove(KeyValuePair.Create(table, period)))
         {
             _isChanged = true;
         }
@@ -56,7 +60,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>Saves a dropped table's isolated writes, if it has any, before its rows are removed.</summary>
     public void SaveDropped(long table)
     {
-        if (!_earliestWrite.Value.TryRemove(table, out var since))
+        if (!_periods.Value.TryRemove(table, out var period))
         {
             return;
         }
@@ -69,7 +73,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         {
             // The keys of the isolated writes are not tracked, so this saves every row that was written since the first
             // one. An operator can import the file.
-            local.Lost.Save(local.Open(), table, LostRows.RangesOf(table), reason, since);
+            local.Lost.Save(local.Open(), table, LostRows.RangesOf(table), reason, period.Earliest);
         }
         catch (IOException failed)
         {
@@ -80,7 +84,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     }
 
     /// <summary>
-    /// Stores the tracked tables in the folder, if they have changed: <c>(table:i64, time:i64) × n</c>.
+    /// Stores the tracked tables in the folder, if they have changed: <c>(table:i64, earliest:i64) × n</c>. The latest
+    /// time need not be stored: every confirmation after a restart is later than all writes before it.
     /// </summary>
     public Task PersistAsync()
     {
@@ -91,16 +96,22 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
 
         // Clear the flag first, so that a change during the write is stored by the next call.
         _isChanged = false;
-        long[] pairs = [.. _earliestWrite.Value.SelectMany(table => new[] { table.Key, table.Value })];
+        long[] pairs = [.. _periods.Value.SelectMany(table => new[] { table.Key, table.Value.Earliest })];
         return local.Open().StoreMetadataAsync(MetadataKeys.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
     }
 
-    private static ConcurrentDictionary<long, long> Load(LocalReplica replica)
+    private static ConcurrentDictionary<long, Period> Load(LocalReplica replica)
     {
         var pairs = MemoryMarshal.Cast<byte, long>(replica.FindMetadata(MetadataKeys.Isolated)).ToArray();
-        return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], pair[1])));
+        return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], new Period(pair[1], pair[1]))));
     }
 
     [LoggerMessage(1925, LogLevel.Error, "{Reason}. They are lost, because they can't be saved: {Failure}")]
     private static partial void LogUnsaved(ILogger logger, string reason, string failure);
+
+    /// <summary>The times of a table's first and last isolated write, in microseconds since 1970.</summary>
+    private readonly record struct Period(long Earliest, long Latest)
+    {
+        public Period Including(long time) => new(Math.Min(Earliest, time), Math.Max(Latest, time));
+    }
 }
