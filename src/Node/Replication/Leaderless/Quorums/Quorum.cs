@@ -16,7 +16,7 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// <summary>
     /// This quorum, lowered to no more than a majority of each set. That is enough for the read phase of a write.
     /// </summary>
-    public Quorum AtMostMajority =>
+    public Quorum AtMostMajority() =>
         this with
         {
             Needed = Math.Min(Needed, ReplicaSet.Majority),

@@ -117,7 +117,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     private static Quorum ReadQuorumOf(ReplicaSet replicaSet, RowOptions options, bool isWrite)
     {
         var requested = options.QuorumOf(replicaSet, isWrite);
-        return isWrite ? requested.AtMostMajority : requested;
+        return isWrite ? requested.AtMostMajority() : requested;
     }
 
     /// <summary>

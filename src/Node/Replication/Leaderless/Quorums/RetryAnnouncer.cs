@@ -103,7 +103,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var replicaSet = services.ReplicasOf(partition);
 
         // This is the quorum from which each attempt of the write reads the row.
-        var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority;
+        var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority();
         var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
