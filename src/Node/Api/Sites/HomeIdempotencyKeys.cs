@@ -47,7 +47,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}",
             RequestHash = hash,
         };
-        return new(marker, itemKeys.ConvertAll(static name => name.Key));
+        return new(marker, itemKeys.ConvertAll(static itemKey => itemKey.Key));
     }
 
     /// <summary>Whether a write with the request's key was sent to another site before. It needs no body.</summary>
@@ -69,8 +69,10 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     public bool WasDecidedLocally(NodeServices node)
     {
         using var rows = node.Store.Read();
-        return OutcomeKeys.Any(name =>
-            rows.FindStoredOutcome(Marker with { Key = name })
+
+        // The lookup takes a key with its options. The marker's options serve for every key of the request.
+        return OutcomeKeys.Any(key =>
+            rows.FindStoredOutcome(Marker with { Key = key })
                 is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
         );
     }
@@ -86,7 +88,8 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     )
     {
         var outcome = FindMarker(request.Node);
-        // route.Site is the home if that is another site. A write that stays here needs no marker.
+
+        // Only a write that goes to another site needs a marker.
         if (outcome is null && route.Site is not null)
         {
             // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
@@ -125,16 +128,16 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var homes = new List<string?>();
         var sitesOfLaterDefinitions = new List<string>();
         // Go back through the table's definitions, from the current one to the one in force at that revision.
-        for (var at = rows.Position.Revision; at >= since; )
+        for (var revision = rows.Position.Revision; revision >= since; )
         {
-            if (at < rows.OldestRevision)
+            if (revision < rows.OldestRevision)
             {
                 // That history is compacted, so any of the table's sites may have been the home.
                 homes.AddRange(sitesOfLaterDefinitions);
                 break;
             }
 
-            if (node.Definitions.Find(rows, route.Table, at) is not { } table)
+            if (node.Definitions.Find(rows, route.Table, revision) is not { } table)
             {
                 break;
             }
@@ -142,7 +145,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             homes.Add(HomeDefinition.SiteOf(table.Definition.Homes, route.Key));
             sitesOfLaterDefinitions.AddRange(table.Definition.Sites);
             // Continue just before this definition was written.
-            at = table.Revision - 1;
+            revision = table.Revision - 1;
         }
 
         var localSite = OwnSite.Read(rows)?.Name;
@@ -174,18 +177,20 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         try
         {
             var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
-            var proposal =
-                leader.Id == node.Options.Node
-                    ? await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token)
-                    : (
-                        await node.Consensus.ProposeToAsync(
-                            leader,
-                            [marker],
-                            deadline.RemainingForLeader,
-                            deadline.Token
-                        )
-                    )?[0];
-            return (proposal as Proposal.Done)?.Outcome;
+            if (leader.Id == node.Options.Node)
+            {
+                var proposal = await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token);
+                return (proposal as Proposal.Done)?.Outcome;
+            }
+
+            // Another node leads. It is sent a list of entries, and responds with one result for each.
+            var results = await node.Consensus.ProposeToAsync(
+                leader,
+                [marker],
+                deadline.RemainingForLeader,
+                deadline.Token
+            );
+            return (results?[0] as Proposal.Done)?.Outcome;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {

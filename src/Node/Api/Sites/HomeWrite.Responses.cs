@@ -3,8 +3,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-// Turns the home's reply to a write into the client's response. The client needs a revision of this site, which exists
-// only once the link has replicated the write back.
+/// <content>
+/// <see cref="HomeWrite"/> forwards a client's <c>request</c> to the row's home, the one site that may write it.
+/// <c>_route</c> has the row's table, key and home, and <c>channel</c> talks to other sites and to the client. A row's
+/// entity tag is its revision, which differs from site to site.
+/// <para>
+/// This part turns the home's reply to a write into the client's response. The client needs a revision of this site,
+/// which exists only once the link has replicated the write back. For example, the home applies the write as its
+/// revision 70. This site waits until its link has passed 70, finds the row at its own revision 13, and returns 13.
+/// </para>
+/// </content>
 internal sealed partial class HomeWrite
 {
     /// <summary>Responds to the client according to a site's reply to the write.</summary>
@@ -12,25 +20,22 @@ internal sealed partial class HomeWrite
     /// <param name="reply">Its reply.</param>
     /// <param name="before">The local row just before the write was sent; null if there was none, or unknown.</param>
     /// <param name="deadline">The request's deadline.</param>
-    private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
+    private async ValueTask RespondFromReplyAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         // IsRetryable means that the client has sent an idempotency key, so only then is a replay reported to it.
         request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
         await (
             reply.Outcome switch
             {
-                HomeOutcome.Unsent => request.RejectAsync(NotDone(site, reply)),
+                HomeOutcome.Unsent => request.RejectAsync(NotDoneError(site, reply)),
                 HomeOutcome.Unanswered => request.RejectAsync(
-                    OutcomeUnknown(
+                    OutcomeUnknownError(
                         $"the write was sent to the site {site.Name}, and no response came",
                         request.Options.IsRetryable
                     )
                 ),
-                // The client's If-Match is translated to the home's revisions, which may differ between attempts. A
-                // site of an older release (with the first page format) compares that translation, and so mistakes a
-                // retry for another request with the same key. The first attempt may have been applied.
-                HomeOutcome.KeyReused when HasEntityTags && site.Format < PageFormats.Second => request.RejectAsync(
-                    OutcomeUnknown(
+                HomeOutcome.KeyReused when MayMistakeRetryForOtherRequest(site) => request.RejectAsync(
+                    OutcomeUnknownError(
                         $"the site {site.Name} knows the write's key, and its version can't report the outcome",
                         isRetryable: false
                     )
@@ -41,6 +46,14 @@ internal sealed partial class HomeWrite
         );
     }
 
+    /// <summary>
+    /// The client's <c>If-Match</c> is translated to the home's revisions, which may differ between attempts. A site of
+    /// an older release (with the first page format) compares that translation. So it may report a reused idempotency
+    /// key for a proper retry, whose first attempt it has applied.
+    /// </summary>
+    private bool MayMistakeRetryForOtherRequest(SiteRow site) => HasEntityTags && site.Format < PageFormats.Second;
+
+    /// <summary>Waits until a write that the site has applied is here too, and responds with its local tag.</summary>
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         // A request that wrote nothing has nothing to wait for.
@@ -50,16 +63,7 @@ internal sealed partial class HomeWrite
                 : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline);
         if (replicated is not { } arrivedRevision)
         {
-            await request.RejectAsync(
-                new Problem(
-                    ProblemCode.DurabilityTimeout,
-                    $"the write is applied at the site {site.Name}, and has not come here yet"
-                )
-                {
-                    Outcome = ProblemOutcome.Applied,
-                    Retryable = request.Options.IsRetryable,
-                }
-            );
+            await request.RejectAsync(NotReplicatedYetError(site));
             return;
         }
 
@@ -70,6 +74,13 @@ internal sealed partial class HomeWrite
         await channel.RespondToWriteAsync(reply, isFromThisWrite ? row!.Revision : arrivedRevision, row);
     }
 
+    private Problem NotReplicatedYetError(SiteRow site) =>
+        new(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet")
+        {
+            Outcome = ProblemOutcome.Applied,
+            Retryable = request.Options.IsRetryable,
+        };
+
     /// <summary>Whether the local row is the one that this request wrote, and not that of a later writer.</summary>
     private async ValueTask<bool> IsFromThisWriteAsync(
         SiteRow site,
@@ -79,37 +90,38 @@ internal sealed partial class HomeWrite
         Deadline deadline
     )
     {
-        // The key was generated, so the row is this write's if it was written only once.
-        if (_route.Key.Length == 0)
+        // A row's Version counts its writes. With a generated key, this request was the first.
+        var isKeyGenerated = _route.Key.Length == 0;
+        if (isKeyGenerated)
         {
             return row.Version == 1;
         }
 
-        // The row was written exactly once since the request was sent, so by this request. That does not follow for a
-        // replayed write, which was applied before.
-        if (row.Created == before?.Created && row.Version == before.Version + 1 && !written.IsReplayed)
+        // A single write since the request was sent must be this one, unless this one was applied earlier and replayed.
+        var wasWrittenOnceSince = row.Created == before?.Created && row.Version == before.Version + 1;
+        if (wasWrittenOnceSince && !written.IsReplayed)
         {
             return true;
         }
 
-        // Otherwise the site must still have the row as this request wrote it.
+        // Otherwise ask the site whether it still has the row as this request wrote it. Revision 0 means no row.
         var isFormerHome = site.Name != _route.Site?.Name;
         var remote = await channel.QueryRowAsync(site, withVersion: isFormerHome, deadline);
-        // A reply's Tag is the row's revision at that site; 0 if it has no such row.
-        if (remote.Tag <= 0 || remote.Tag != written.Tag)
+        var isUnchangedThere = remote.Tag > 0 && remote.Tag == written.Tag;
+        if (!isUnchangedThere)
         {
             return false;
         }
 
-        if (!isFormerHome)
-        {
-            return true;
-        }
+        // A former home does not know what the current home has written since, which may be here already.
+        return !isFormerHome || HasVersionId(row, remote.Version);
+    }
 
-        // A former home does not know what the current home has written since, which may be here already. So the local
-        // row must also be the very version that the former home has.
-        var (_, localTag, localVersion) = FindVersion(_route.Key);
-        return localTag == row.Revision && localVersion == remote.Version;
+    /// <summary>Whether a local row is still current, and its version has this id, the same at all sites.</summary>
+    private bool HasVersionId(Row row, string? versionId)
+    {
+        var (_, localTag, localVersionId) = FindVersion(_route.Key);
+        return localTag == row.Revision && localVersionId == versionId;
     }
 
     /// <summary>Waits until this site has replicated another site's changes up to a revision.</summary>
@@ -123,7 +135,7 @@ internal sealed partial class HomeWrite
             {
                 if (SiteRow.Read(rows, site.Name) is { } link && link.Position >= revision && FollowsTable(link))
                 {
-                    // The revision in which the link last stored its position.
+                    // The revision in which the link last stored its position in its row about the site.
                     return link.Revision;
                 }
 

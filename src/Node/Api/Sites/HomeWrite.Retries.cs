@@ -2,23 +2,32 @@ using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Api;
 
-// Finds the outcome of an earlier attempt after the row's home has changed. Example: the first attempt is applied at
-// site A, but its response is lost, and then B becomes the home. B does not know the idempotency key, and would apply
-// the retry a second time. So the retry goes to A first.
+/// <content>
+/// <see cref="HomeWrite"/> forwards a client's <c>request</c> to the row's home, the one site that may write it.
+/// <c>_route</c> has the row's table, key and home, and <c>channel</c> talks to other sites and to the client. A row's
+/// entity tag is its revision, which differs from site to site.
+/// <para>
+/// This part finds the outcome of an earlier attempt after the home has changed. For example, the first attempt is
+/// applied at site A, but its response is lost, and then B becomes the home. B does not know the idempotency key, and
+/// would apply the retry a second time. So the retry goes to A first.
+/// </para>
+/// </content>
 internal sealed partial class HomeWrite
 {
     /// <summary>Queries each former home, and responds if one has the outcome or can't be asked.</summary>
     /// <param name="since">The local revision at which the first attempt was sent.</param>
     /// <param name="deadline">The request's deadline.</param>
     /// <returns>Whether a response was sent. If not, no former home has applied the write.</returns>
-    private async ValueTask<bool> TryFormerHomesAsync(long since, Deadline deadline)
+    private async ValueTask<bool> TryRespondFromFormerHomeAsync(long since, Deadline deadline)
     {
         foreach (var name in HomeIdempotencyKeys.FormerHomes(request.Node, _route, since))
         {
             var sent = $"an earlier try of the write was sent to the site {name}";
             if (FindSite(name) is not { } site)
             {
-                await request.RejectAsync(OutcomeUnknown($"{sent}, which is linked no longer", isRetryable: false));
+                await request.RejectAsync(
+                    OutcomeUnknownError($"{sent}, which is linked no longer", isRetryable: false)
+                );
                 return true;
             }
 
@@ -27,16 +36,16 @@ internal sealed partial class HomeWrite
             // never holds.
             var when = HasEntityTags ? _impossibleCondition : request.Options.When;
             var reply = await channel.SendAsync(site, when, deadline);
-            // This site may have applied the write and can't say so now. The current home must not apply it again.
+            // That site may have applied the write and can't say so now. The current home must not apply it again.
             if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
             {
-                await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
+                await request.RejectAsync(OutcomeUnknownError($"{sent}, {reply.Why}", isRetryable: true));
                 return true;
             }
 
             if (HasDecided(site, reply))
             {
-                await ConcludeAsync(site, reply, before: null, deadline);
+                await RespondFromReplyAsync(site, reply, before: null, deadline);
                 return true;
             }
         }

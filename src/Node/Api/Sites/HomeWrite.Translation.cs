@@ -5,8 +5,16 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
-// Translates the numbers in a request, which are local to this site, to those of the home: entity tags and lease ids.
-// The bridge is the id of the row's version, which is the same at all sites.
+/// <content>
+/// <see cref="HomeWrite"/> forwards a client's <c>request</c> to the row's home, the one site that may write it.
+/// <c>_route</c> has the row's table, key and home, and <c>channel</c> talks to other sites and to the client. A row's
+/// entity tag is its revision, which differs from site to site.
+/// <para>
+/// This part translates the request's entity tags and lease id to those of the home. The bridge is the id of the row's
+/// version, which is the same at all sites. For example, the client sends <c>If-Match: 12</c>, and the local row at
+/// revision 12 has the version id X. The home reports X at its revision 70, so it gets <c>If-Match: 70</c>.
+/// </para>
+/// </content>
 internal sealed partial class HomeWrite
 {
     /// <summary>Translates an <c>If-Match</c> or <c>If-None-Match</c> with local revisions.</summary>
@@ -23,22 +31,23 @@ internal sealed partial class HomeWrite
         }
 
         var (clusterRevision, localTag, localVersion) = FindVersion(_route.Key);
-        var unmet = Rejections.Precondition(request.Options, clusterRevision, localTag);
+        var preconditionFailed = Rejections.Precondition(request.Options, clusterRevision, localTag);
         var isIfMatch = request.Options.When.Kind == PreconditionKind.RevisionIn;
 
-        // Whether the header lists the row's local tag. If-Match accepts a listed tag, and If-None-Match rejects it.
-        var namesLocalVersion = request.Options.When.Accepts(localTag) == isIfMatch;
-        if (!namesLocalVersion)
+        // If-Match accepts the tags that it lists, and If-None-Match accepts all others.
+        var holdsHere = request.Options.When.Accepts(localTag);
+        var listsLocalTag = isIfMatch ? holdsHere : !holdsHere;
+        if (!listsLocalTag)
         {
             // The row has none of the tags, and no later version of it will. So the home need not be asked: If-Match
             // fails, and If-None-Match holds.
-            return (Precondition.None, isIfMatch ? unmet : null);
+            return (Precondition.None, isIfMatch ? preconditionFailed : null);
         }
 
         var remote = await channel.QueryRowAsync(site, withVersion: true, deadline);
         if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
         {
-            return (default, NotDone(site, remote));
+            return (default, NotDoneError(site, remote));
         }
 
         var homeHasSameVersion = remote.Version == localVersion;
@@ -47,9 +56,9 @@ internal sealed partial class HomeWrite
             // The home checks its own tag again, because the row may change before the write arrives.
             (true, true) => (Precondition.RevisionIn(remote.Tag), null),
             // The home has another version than the one that the client has read.
-            (true, false) => (default, ChangedAtHome(site)),
+            (true, false) => (default, ChangedAtHomeError(site)),
             // If-None-Match fails if the home has the listed version, and otherwise holds.
-            (false, true) => (default, unmet),
+            (false, true) => (default, preconditionFailed),
             (false, false) => (Precondition.None, null),
         };
     }
@@ -70,7 +79,7 @@ internal sealed partial class HomeWrite
         var remote = await channel.QueryRowAsync(site, withVersion: false, deadline);
         if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
         {
-            return (0, NotDone(site, remote));
+            return (0, NotDoneError(site, remote));
         }
 
         // The two leases correspond only if both sites still have the version that the client has read.
@@ -80,7 +89,7 @@ internal sealed partial class HomeWrite
             || !homeCondition.Accepts(remote.Tag)
         )
         {
-            return (0, ChangedAtHome(site));
+            return (0, ChangedAtHomeError(site));
         }
 
         // channel.Lease is the lease that the request names. It must be the row's own, and the home's row must be on a

@@ -40,8 +40,10 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// </summary>
     private static readonly Precondition _impossibleCondition = Precondition.RevisionIn(long.MaxValue);
 
-    // Looked up again while this site catches up. Its Site is the home if that is another site. It is null if this site
-    // is the home, or if no site can write the row now, and Rejection then says why.
+    /// <summary>
+    /// Where the request must go, which is one of three: another site is the home, this site is, or no site can write
+    /// the row now, and the route has a rejection. It is looked up again while this site catches up.
+    /// </summary>
     private HomeRoute _route = route;
 
     /// <summary>Whether the request's condition names revisions, which mean nothing at another site.</summary>
@@ -76,7 +78,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         else if (request.Options.Site == SiteChoice.Here)
         {
             // The client has forbidden sending the request to another site.
-            await request.RejectAsync(HomeIsElsewhere(site));
+            await request.RejectAsync(HomeIsElsewhereError(site));
         }
         else
         {
@@ -100,8 +102,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
-        // Before a write with an idempotency key goes to another site, a marker is stored here. If one exists already,
-        // this is a retry, and the write may have been applied at a site that was the home then.
+        // A marker is stored here before a write with an idempotency key goes to another site. So finding one
+        // (markerRevision is not null) means that this is a retry.
         var (markerRevision, rejection) = keys is null
             ? default
             : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
@@ -111,8 +113,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
-        // TryFormerHomesAsync queries those sites, and returns true if it has responded.
-        if (markerRevision is { } since && await TryFormerHomesAsync(since, deadline))
+        // A site that was the home at an earlier attempt may have applied the write. Its outcome is the response then.
+        if (markerRevision is { } since && await TryRespondFromFormerHomeAsync(since, deadline))
         {
             return;
         }
@@ -127,20 +129,20 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         }
     }
 
-    private static Problem HomeIsElsewhere(SiteRow site) =>
+    private static Problem HomeIsElsewhereError(SiteRow site) =>
         HomeUnavailable($"the row is written at the site {site.Name} alone; nothing changed");
 
-    private static Problem NotDone(SiteRow site, HomeReply reply) =>
+    private static Problem NotDoneError(SiteRow site, HomeReply reply) =>
         HomeUnavailable($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
 
-    private static Problem ChangedAtHome(SiteRow site) =>
+    private static Problem ChangedAtHomeError(SiteRow site) =>
         new(
             ProblemCode.PreconditionFailed,
             $"the row was written at the site {site.Name} since; nothing changed",
             HeaderNames.IfMatch
         );
 
-    private static Problem OutcomeUnknown(string why, bool isRetryable) =>
+    private static Problem OutcomeUnknownError(string why, bool isRetryable) =>
         new(ProblemCode.CommitTimeout, $"{why}: it may or may not be applied")
         {
             Outcome = ProblemOutcome.Unknown,
@@ -153,7 +155,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// </summary>
     private ValueTask RespondLocallyAsync()
     {
-        request.RejectionUnlessReplayed = _route.Site is { } site ? HomeIsElsewhere(site) : _route.Rejection;
+        request.RejectionUnlessReplayed = _route.Site is { } site ? HomeIsElsewhereError(site) : _route.Rejection;
         return channel.RespondLocallyAsync();
     }
 
@@ -189,11 +191,10 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait,
             request.Node.Time
         );
-        // Tag is the row's revision at the home; 0 for no row.
         var homeHasRow = reply.Tag > 0;
         if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered)
         {
-            await request.RejectAsync(NotDone(site, reply));
+            await request.RejectAsync(NotDoneError(site, reply));
         }
         else if (homeHasRow && await WaitForReplicationAsync(site, reply.Tag, timeout) is not null)
         {
@@ -202,8 +203,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         }
         else if (homeHasRow && request.Options.IfMatch is { Any: false })
         {
-            // The home has a version that is not here yet, so no entity tag from this site can match it.
-            await request.RejectAsync(ChangedAtHome(site));
+            // The If-Match lists entity tags of this site. None can match the home's version, which is not here yet.
+            await request.RejectAsync(ChangedAtHomeError(site));
         }
         else
         {
@@ -225,6 +226,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
+        // Translate the condition, and then the lease (0 for none). Each translation may reject the write instead.
         var (when, rejection) = HasEntityTags
             ? await TranslateConditionAsync(site, deadline)
             : (request.Options.When, null);
@@ -234,25 +236,38 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             (lease, rejection) = await TranslateLeaseAsync(site, when, deadline);
         }
 
-        // A retry's condition may fail only because its own first attempt has changed the row. The home knows, so the
-        // write is sent all the same, with a condition that keeps it from changing anything.
-        var mayBeAppliedAlready = isRetry && rejection is { Code: ProblemCode.PreconditionFailed };
-        if (rejection is not null && !mayBeAppliedAlready)
+        if (rejection is null)
+        {
+            var rowBefore = FindRow(_route.Key);
+            var reply = await channel.SendAsync(site, when, deadline, lease);
+            await RespondFromReplyAsync(site, reply, rowBefore, deadline);
+        }
+        else if (isRetry && rejection.Code == ProblemCode.PreconditionFailed)
+        {
+            await ReplayOrRejectAsync(site, rejection, deadline);
+        }
+        else
         {
             await request.RejectAsync(rejection);
-            return;
         }
+    }
 
-        var before = FindRow(_route.Key);
-        var reply = await channel.SendAsync(site, rejection is null ? when : _impossibleCondition, deadline, lease);
-        if (rejection is not null && reply.Outcome == HomeOutcome.Unmet)
+    /// <summary>
+    /// A retry's condition may fail only because its own first attempt has changed the row. To find out, the write is
+    /// sent to the home all the same, with a condition that never holds. A home that has applied the first attempt
+    /// replays that outcome. Any other reports the condition as unmet, and the rejection stands.
+    /// </summary>
+    private async ValueTask ReplayOrRejectAsync(SiteRow site, Problem rejection, Deadline deadline)
+    {
+        var rowBefore = FindRow(_route.Key);
+        var reply = await channel.SendAsync(site, _impossibleCondition, deadline);
+        if (reply.Outcome == HomeOutcome.Unmet)
         {
-            // The home has evaluated the impossible condition, so it has no earlier outcome, and the rejection stands.
             await request.RejectAsync(rejection);
         }
         else
         {
-            await ConcludeAsync(site, reply, before, deadline);
+            await RespondFromReplyAsync(site, reply, rowBefore, deadline);
         }
     }
 

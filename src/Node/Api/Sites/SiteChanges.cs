@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -40,21 +41,28 @@ internal sealed class SiteChanges(
     /// <param name="isDigest">Whether to send only the hash, which is enough for a comparison.</param>
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
-        SitePage? page = null;
-
         // The revision may be one that another node has applied, and this one has not yet.
-        var problem = request.Node.Store.Applied.Revision < revision ? await ConfirmUpToDateAsync() : null;
-        if (problem is null && request.Node.Store.Applied.Revision < revision)
+        if (!HasApplied(revision) && await ConfirmUpToDateAsync() is { } unconfirmed)
         {
-            problem = Problem.Malformed("at", "at is a revision that has happened");
+            await request.RejectAsync(unconfirmed);
+            return;
         }
 
-        problem ??= BuildPage(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
-        await (
-            page is null
-                ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
-                : RespondAsync(isDigest ? page.ToDigest() : page)
-        );
+        if (!HasApplied(revision))
+        {
+            await request.RejectAsync(Problem.Malformed("at", "at is a revision that has happened"));
+            return;
+        }
+
+        // Without a problem, a missing page means that the table is not shared with the requesting site.
+        var (page, problem) = ReadTablePage(table, revision, after, withLost: !isDigest);
+        if (page is null)
+        {
+            await request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"));
+            return;
+        }
+
+        await RespondAsync(isDigest ? page.ToDigest() : page);
     }
 
     /// <summary>
@@ -73,36 +81,35 @@ internal sealed class SiteChanges(
             request.Node.Health.Ending
         );
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
-        var hasPassedWrite = false;
         var firstRequested = from;
+
+        // The response stands for all polls together, so two parts of its head are collected across them. One is
+        // whether any revision did more than store a link's position. The other is the mark of the transaction just
+        // before the first requested revision, by which the requesting site notices a rollback of this one.
+        var hasPassedWrite = false;
         var markBeforeFirst = (HistoryMark?)null;
         while (true)
         {
-            SitePage page = null!;
-            SitePageBuilder builder = null!;
             // A node that is cut off from its cluster must not say that there is nothing new.
-            var problem = isLastPoll ? await ConfirmUpToDateAsync() : null;
-            problem ??= BuildPage(changes =>
+            if (isLastPoll && await ConfirmUpToDateAsync() is { } unconfirmed)
             {
-                page = changes.ReadLog(from);
-                builder = changes;
-            });
-            if (problem is not null)
+                await request.RejectAsync(unconfirmed);
+                return;
+            }
+
+            if (ReadLogPage(from, out var page, out var builder) is { } problem)
             {
                 await request.RejectAsync(problem);
                 return;
             }
 
-            // The head of the response must describe all polls together. Moved says that some poll passed a revision
-            // which did more than store a link's position. Before is the mark of the transaction just before the first
-            // requested revision, by which the site notices a rollback.
             hasPassedWrite |= page.Head.Moved;
-            markBeforeFirst = from == firstRequested ? page.Head.Before : markBeforeFirst;
-            var hasNews = builder.SawDefinitionChange || !page.Changes.IsEmpty;
-            // Next is the revision to request next, and Revision is the newest. Next is 0 if the requested history was
-            // compacted, which ends the loop too.
-            var hasMoreRevisions = page.Head.Next <= page.Head.Revision;
-            if (isLastPoll || hasNews || hasMoreRevisions)
+            if (from == firstRequested)
+            {
+                markBeforeFirst = page.Head.Before;
+            }
+
+            if (isLastPoll || IsWorthSending(page, builder))
             {
                 page = page with { Head = page.Head with { Moved = hasPassedWrite, Before = markBeforeFirst } };
                 await (builder.HasMoreChunks ? RespondInChunksAsync(page, builder) : RespondAsync(page));
@@ -116,12 +123,25 @@ internal sealed class SiteChanges(
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
+            // Wait for the next revision. If the wait ends without one, the next poll is the last.
             from = page.Head.Next;
             isLastPoll =
                 stop.IsCancellationRequested
                 || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != ReadGateResult.Open;
         }
     }
+
+    /// <summary>Whether to respond with a page now, instead of waiting for further revisions.</summary>
+    private static bool IsWorthSending(SitePage page, SitePageBuilder builder)
+    {
+        var hasNews = builder.SawDefinitionChange || !page.Changes.IsEmpty;
+
+        // Next is the revision to request next, or 0 if the requested one is compacted. Revision is the newest.
+        var endsBeforeNewest = page.Head.Next <= page.Head.Revision;
+        return hasNews || endsBeforeNewest;
+    }
+
+    private bool HasApplied(long revision) => request.Node.Store.Applied.Revision >= revision;
 
     // Waits until the leader confirms that this node has applied all committed changes; returns the error if it does
     // not.
@@ -141,22 +161,33 @@ internal sealed class SiteChanges(
             };
     }
 
-    // Checks that the requesting site is the linked one and may be served, and then calls the action with a page
-    // builder.
-    private Problem? BuildPage(Action<SitePageBuilder> read)
+    private (SitePage? Page, Problem? Problem) ReadTablePage(string table, long revision, byte[] after, bool withLost)
     {
         using var rows = request.ReadRows();
+        if (CreateBuilder(rows, out var builder) is { } problem)
+        {
+            return (null, problem);
+        }
+
+        return (builder.Copy(table, revision, after, withLost), null);
+    }
+
+    /// <returns>Why the requesting site is not served; null if the page was read.</returns>
+    private Problem? ReadLogPage(long from, out SitePage page, out SitePageBuilder builder)
+    {
+        using var rows = request.ReadRows();
+        var problem = CreateBuilder(rows, out builder);
+        page = problem is null ? builder.ReadLog(from) : null!;
+        return problem;
+    }
+
+    /// <returns>Why the requesting site is not served; null if the builder was created.</returns>
+    private Problem? CreateBuilder(IRowReader rows, out SitePageBuilder builder)
+    {
+        builder = null!;
         if (OwnSite.Read(rows) is not { } localSite || SiteRow.Read(rows, name) is not { } site)
         {
-            return OwnSite.Read(rows)?.Name == name
-                ? new Problem(
-                    ProblemCode.Conflict,
-                    $"this cluster is called {name} itself: each site needs a name of its own"
-                )
-                : SiteRemoval.Absent(name) with
-                {
-                    Detail = $"it has no link to {name}: 'raftctl site add' links both directions",
-                };
+            return NotLinkedError(rows);
         }
 
         if (CheckIdentities(localSite, site) is { } problem)
@@ -164,20 +195,34 @@ internal sealed class SiteChanges(
             return problem;
         }
 
-        read(
-            new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
-            {
-                Format = Format,
-                SendsDeltas = accepted.Deltas && Format >= PageFormats.Third,
-            }
-        );
+        builder = new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
+        {
+            Format = Format,
+            SendsDeltas = accepted.Deltas && Format >= PageFormats.Third,
+        };
         return null;
+    }
+
+    private Problem NotLinkedError(IRowReader rows)
+    {
+        if (OwnSite.Read(rows)?.Name == name)
+        {
+            return new Problem(
+                ProblemCode.Conflict,
+                $"this cluster is called {name} itself: each site needs a name of its own"
+            );
+        }
+
+        return SiteRemoval.Absent(name) with
+        {
+            Detail = $"it has no link to {name}: 'raftctl site add' links both directions",
+        };
     }
 
     // Checks that both clusters are still the ones that were linked.
     private Problem? CheckIdentities(OwnSite localSite, SiteRow site)
     {
-        // The local site row is from the backup of another cluster, and its id must not be used again.
+        // This site's identity was generated by another cluster, from whose backup this one was restored.
         if (localSite.Cluster != request.Node.Options.ClusterId)
         {
             return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet")
@@ -206,27 +251,33 @@ internal sealed class SiteChanges(
     }
 
     // Responds with a page whose last transaction is too long for one buffer.
-    private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder changes)
+    private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder builder)
     {
         // The remaining chunks are read into the buffer of the first changes, so those are copied.
         page = page with
         {
             Changes = page.Changes.ToArray(),
         };
-        var rest = changes.ReadRest(request.Node.Store);
-        // A site that accepts only the first page format must see in the first byte whether it can read the complete
-        // page. So the chunks are read once in advance: reading one raises RequiredFormat if it has a newer kind of
-        // change. A page that is too new is sent with that format and without the rest, and the site rejects it.
-        var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.RequiredFormat > Format);
-        return isTooNew ? RespondAsync(page with { Format = changes.RequiredFormat }) : RespondAsync(page, rest);
+        var rest = builder.ReadRest(request.Node.Store);
+        return IsTooNewForOldRelease(rest, builder)
+            ? RespondAsync(page with { Format = builder.RequiredFormat })
+            : RespondAsync(page, rest);
     }
+
+    /// <summary>
+    /// A site of an older release, with only the first page format, must see in a page's first byte whether it can read
+    /// all of it. So the chunks are read once in advance, which raises the builder's <c>RequiredFormat</c> if one has a
+    /// newer kind of change. Such a page is sent with that format and without the rest, and the site rejects it.
+    /// </summary>
+    private bool IsTooNewForOldRelease(IEnumerable<ReadOnlyMemory<byte>> rest, SitePageBuilder builder) =>
+        Format < PageFormats.Second && rest.Any(_ => builder.RequiredFormat > Format);
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
         // Omit the tables that the site has cached.
         var head =
-            accepted.List is { } known && request.Node.Sites is { } sites
-                ? sites.SentTableLists.ToDelta(name, known, page.Head)
+            accepted.List is { } cachedList && request.Node.Sites is { } sites
+                ? sites.SentTableLists.ToDelta(name, cachedList, page.Head)
                 : page.Head;
         // From the third page format on, the head also reports how large a transaction this site's disks can take.
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;

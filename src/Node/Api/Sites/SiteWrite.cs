@@ -16,17 +16,17 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
     {
         using var rows = request.ReadRows();
         var (localSite, others) = SiteRow.ReadAll(rows);
-        var known = others.FirstOrDefault(other => other.Name == name);
+        var existingSite = others.FirstOrDefault(other => other.Name == name);
         if (urls.IsEmpty)
         {
-            return known is null
+            return existingSite is null
                 ? NameLocalSite(request, rows, localSite, others)
                 : Reject($"{name} is another site already");
         }
 
         return localSite?.Name == name
             ? Reject($"{name} is this cluster's own name")
-            : RegisterRemoteSite(known, others.Length);
+            : RegisterRemoteSite(existingSite, others.Length);
     }
 
     /// <inheritdoc/>
@@ -69,16 +69,16 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         return Propose(Transaction.Of([put, .. resumed]));
     }
 
-    private Plan RegisterRemoteSite(SiteRow? known, int remoteSiteCount)
+    private Plan RegisterRemoteSite(SiteRow? existingSite, int remoteSiteCount)
     {
-        if (known is null && remoteSiteCount >= MaxSites - 1)
+        if (existingSite is null && remoteSiteCount >= MaxSites - 1)
         {
             return Reject($"at most {MaxSites} sites are linked, this one among them");
         }
 
         // The link may advance its position in this row meanwhile. Overwriting that is harmless: applying a change
         // twice has no effect.
-        var site = (known ?? new SiteRow(urls, Position: 0, Copied: [])) with
+        var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [])) with
         {
             Name = name,
             Urls = urls,

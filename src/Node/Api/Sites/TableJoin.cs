@@ -31,17 +31,13 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject($"{table} is not shared: run 'raftctl table share' first");
         }
 
-        // The table must exist here, or another site must advertise it. Otherwise a mistyped name would leave a
-        // permission for a later table.
-        var isKnown =
-            found is not null
-            || request
-                .Node.Sites!.GetStatuses(rows)
-                .Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
-        // Tables are blocked only from version 2 of the merge rules on (Rules is null before), and only while they have
-        // merged with no other table (the lineage is new).
+        // A table can be blocked only until it has first merged with another (its lineage is new). Version 1 of the
+        // merge rules, for which Rules is null, blocks none.
         var canBeBlocked = localSite.Rules is not null && lineage.IsNew;
-        if (!canBeBlocked || !isKnown)
+
+        // A mistyped name must not leave a permission for a later table.
+        var existsSomewhere = found is not null || IsAdvertisedByAnySite(request, rows);
+        if (!canBeBlocked || !existsSomewhere)
         {
             return Reject($"{table} does not wait to join another site's table");
         }
@@ -74,6 +70,11 @@ internal sealed class TableJoin(string site, string table) : Write
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
+
+    private bool IsAdvertisedByAnySite(RequestContext request, IRowReader rows) =>
+        request
+            .Node.Sites!.GetStatuses(rows)
+            .Exists(status => status.Link.AdvertisedTables.Any(remote => remote.Name == table));
 
     private static Plan Reject(string why) =>
         Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));

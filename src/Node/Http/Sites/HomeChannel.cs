@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Text;
+using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Platform.Configuration;
@@ -38,7 +39,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// Sends the request to a site. The condition and the lease (0 for none) use that site's revisions and lease ids.
     /// </summary>
     public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0) =>
-        ExchangeAsync(site, call.Method, Path + Query(lease), HeadersFor(site, when), deadline);
+        ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), HeadersFor(site, when), deadline);
 
     /// <summary>
     /// Queries a site for the row's revision there, and optionally for the id of its version, which only a read with
@@ -77,19 +78,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     {
         var response = (HomeResponse)reply;
         var json = response.Json!;
-        // The home's revisions mean nothing here, so each is replaced by the local one.
-        foreach (
-            var (part, _) in HomeResponse
-                .FlattenResults(json)
-                .Where(static one => one.Part.ContainsKey("revision"))
-                .ToList()
-        )
-        {
-            part["revision"] = revision;
-            // The lease id belongs to the other cluster.
-            part.Remove("lease");
-        }
-
+        ReplaceRevisions(json, revision);
         call.SetHeaders(response.Status, revision);
         if (row is not null && json.ContainsKey("version"))
         {
@@ -104,6 +93,23 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     }
 
     /// <summary>
+    /// Replaces each of the home's revisions in a response, including those of nested results, by the local one. The
+    /// home's lease ids mean nothing here either, and are removed.
+    /// </summary>
+    private static void ReplaceRevisions(JsonObject json, long revision)
+    {
+        var partsWithRevision = HomeResponse
+            .FlattenResults(json)
+            .Where(static result => result.Part.ContainsKey("revision"))
+            .ToList();
+        foreach (var (part, _) in partsWithRevision)
+        {
+            part["revision"] = revision;
+            part.Remove("lease");
+        }
+    }
+
+    /// <summary>
     /// Whether an option is forwarded unchanged. The others apply only to this cluster, or are set again.
     /// </summary>
     private static bool IsForwarded(RequestOption option) =>
@@ -115,8 +121,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 or RequestOption.R
                 or RequestOption.Sloppy;
 
-    // Sends a request to the site's nodes in turn, until one responds. A write whose body was started is not sent
-    // again, because it may have been applied.
+    /// <summary>Sends a request to the site's nodes in turn, until one responds.</summary>
     private async ValueTask<HomeReply> ExchangeAsync(
         SiteRow site,
         string method,
@@ -126,12 +131,12 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         bool readsVersion = false
     )
     {
+        // The text of each reply continues an error message, such as "the row is written at the site B, …".
         if (site.IsSuspended)
         {
             return new HomeReply(HomeOutcome.Unsent, "to which this restored site does not talk yet");
         }
 
-        // The texts of these replies continue an error message, after the name of the site.
         var why = "it does not respond in time";
         var client = call.Api.Sites!.Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
@@ -142,15 +147,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             {
                 Content = isWrite ? content : null,
             };
-            headers.ForEach(header => request.Headers.TryAddWithoutValidation(header.Name, header.Value));
-            // The other site must not forward it back, even if the home has moved.
-            request.Headers.TryAddWithoutValidation(HeaderNames.Site, "here");
-            request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(deadline.RemainingForLeader));
-            if (call.Request.ContentType is { } type)
-            {
-                content.Headers.TryAddWithoutValidation("Content-Type", type);
-            }
-
+            AddHeaders(request, content, headers, deadline);
             try
             {
                 using var response = await client.SendAsync(
@@ -167,26 +164,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
                 if (response.StatusCode >= HttpStatusCode.InternalServerError)
                 {
+                    // Later requests try this address last.
                     client.MarkFailed(url);
                 }
 
-                if (response.Headers.NonValidated.TryGetValues(HeaderNames.Cost, out var cost))
-                {
-                    call.ChargeReportedCost(cost.ToString());
-                }
-
-                var read = HomeResponse.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
-                if (isWrite)
-                {
-                    return read.WithWriteResult(isSingleRow: row is not null);
-                }
-
-                if (readsVersion)
-                {
-                    return read.WithVersionId();
-                }
-
-                return read;
+                ChargeCaller(response);
+                var reply = HomeResponse.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
+                return WithParsedBody(reply, isWrite, readsVersion);
             }
             catch (Exception failed)
                 when (failed is HttpRequestException or IOException or OperationCanceledException or LinkException)
@@ -194,6 +178,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 client.MarkFailed(url);
                 if (content.HasStarted)
                 {
+                    // Some of the body was sent, so the write may be applied, and must not go to another node.
                     return new HomeReply(HomeOutcome.Unanswered, "and no response came");
                 }
 
@@ -204,6 +189,48 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         return new HomeReply(HomeOutcome.Unsent, $"and {why}");
     }
 
+    /// <summary>Adds the given headers, and those that every request to another site has.</summary>
+    private void AddHeaders(
+        HttpRequestMessage request,
+        ForwardedBody content,
+        List<(string Name, string? Value)> headers,
+        Deadline deadline
+    )
+    {
+        foreach (var (name, value) in headers)
+        {
+            request.Headers.TryAddWithoutValidation(name, value);
+        }
+
+        // The other site must serve the request itself, and not forward it back, even if the home has moved.
+        request.Headers.TryAddWithoutValidation(HeaderNames.Site, "here");
+        request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(deadline.RemainingForLeader));
+        if (call.Request.ContentType is { } type)
+        {
+            content.Headers.TryAddWithoutValidation("Content-Type", type);
+        }
+    }
+
+    /// <summary>Charges the client with what the other site reports as the cost of the request.</summary>
+    private void ChargeCaller(HttpResponseMessage response)
+    {
+        if (response.Headers.NonValidated.TryGetValues(HeaderNames.Cost, out var cost))
+        {
+            call.ChargeReportedCost(cost.ToString());
+        }
+    }
+
+    private HomeReply WithParsedBody(HomeResponse reply, bool isWrite, bool readsVersion)
+    {
+        if (isWrite)
+        {
+            return reply.WithWriteResult(isSingleRow: row is not null);
+        }
+
+        return readsVersion ? reply.WithVersionId() : reply;
+    }
+
+    /// <summary>The client's options that are forwarded, its translated condition, and its idempotency key.</summary>
     private List<(string Name, string? Value)> HeadersFor(SiteRow site, Precondition when)
     {
         List<(string Name, string? Value)> headers =
@@ -221,15 +248,15 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((when.Kind == PreconditionKind.Absent ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch, tag));
         }
 
-        // The home sees one token for all callers of this site, so the idempotency key must identify the caller. KeyOf
-        // adds that. Only its name is used here, so it needs no hash.
+        // The home sees one token for all callers of this site, so the idempotency key is put into the caller's
+        // namespace. Only the key's text is used here, so any request hash will do.
         var key = call.Options.IdempotencyKey is { } specified ? Proposals.KeyOf(call, specified, hash: 0)?.Key : null;
         if (key is not null)
         {
             headers.Add((HeaderNames.IdempotencyKey, key));
         }
 
-        // A site that accepts only the first page format runs a release that does not know this header.
+        // This header names the sending site. An older release, with only the first page format, does not know it.
         if (site.Format >= PageFormats.Second)
         {
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
@@ -243,19 +270,27 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
     // The client's query string without the options that apply only here, and with the home's lease id instead of the
     // local one.
-    private string Query(long lease)
+    private string ForwardedQuery(long lease)
     {
         var forwarded = call
             .Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
-            .Select(static pair =>
-                pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray()
-            )
-            .Where(static pair =>
-                !RequestOptionNames.Parameters.TryGetValue(pair[0], out var specified) || IsForwarded(specified.Term)
-            )
-            .Where(pair => row is null || pair[0] != "lease")
-            .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)))
-            .Concat(lease == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"lease={lease}")]);
-        return string.Join('&', forwarded) is { Length: > 0 } query ? $"?{query}" : "";
+            .Select(DecodeNameAndValue)
+            .Where(nameAndValue => IsForwardedParameter(nameAndValue[0]))
+            .Select(static nameAndValue => string.Join('=', nameAndValue.Select(Uri.EscapeDataString)));
+        string[] homeLease = lease == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"lease={lease}")];
+        var query = string.Join('&', forwarded.Concat(homeLease));
+        return query.Length > 0 ? $"?{query}" : "";
+    }
+
+    /// <summary>Decodes <c>name=value</c> into two elements, or a bare <c>name</c> into one.</summary>
+    private static string[] DecodeNameAndValue(string parameter) =>
+        parameter.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray();
+
+    private bool IsForwardedParameter(string name)
+    {
+        var isLocalOption =
+            RequestOptionNames.Parameters.TryGetValue(name, out var option) && !IsForwarded(option.Term);
+        var isLocalLease = row is not null && name == "lease";
+        return !isLocalOption && !isLocalLease;
     }
 }

@@ -20,29 +20,27 @@ internal static class HomeRequest
     public static bool TryRespond(Call call, Handler serveLocally, out ValueTask response)
     {
         response = default;
-        byte[] key = [];
-        // Read and ReadKey return an error. An invalid request is left to the local handler, which rejects it.
-        if (!RequestRouter.MayRouteToHome(call) || TablePath.Read(call, out var table) is not null)
+        if (!RequestRouter.MayRouteToHome(call) || !TryReadRow(call, out var table, out var key))
         {
             return false;
         }
 
-        // The request must be for one row: it has a valid key, or is a POST, which generates one.
-        var isForOneRow =
-            call.KeyText.Length > 0 ? Routes.ReadKey(call, out key) is null : HttpMethods.IsPost(call.Method);
-
-        // A read at a revision is served here, because revisions differ between sites.
-        if (!isForOneRow || (!call.IsWrite && call.Query.Has("rev")))
+        // Revisions differ between sites, so a read at a revision is served here.
+        var isReadAtRevision = !call.IsWrite && call.Query.Has("rev");
+        if (isReadAtRevision)
         {
             return false;
         }
 
-        // Serve it locally if the row has no home, or this site is its home. The exception is the retry of a write that
-        // was sent to a former home, which may have applied it.
-        if (
-            RequestRouter.HomeOf(call, table, key) is not { } route
-            || (route.IsLocal && !HomeIdempotencyKeys.WasSent(call))
-        )
+        // The route is null if the row has no home.
+        if (RequestRouter.HomeOf(call, table, key) is not { } route)
+        {
+            return false;
+        }
+
+        // This site is the home. Only the retry of a write that was sent to a former home needs more than a local
+        // response, because that site may have applied it.
+        if (route.IsLocal && !HomeIdempotencyKeys.WasSent(call))
         {
             return false;
         }
@@ -70,6 +68,28 @@ internal static class HomeRequest
             ? SendBatchAsync(call, route, items, body)
             : BatchWrite.RunAsync(call, items, body);
 
+    /// <summary>
+    /// Reads which row a request is for. The key is empty for a POST, which generates one. It returns false if the
+    /// request is not for one row, or is invalid, which the local handler then reports.
+    /// </summary>
+    private static bool TryReadRow(Call call, out string table, out byte[] key)
+    {
+        key = [];
+        var pathProblem = TablePath.Read(call, out table);
+        if (pathProblem is not null)
+        {
+            return false;
+        }
+
+        if (call.KeyText.Length == 0)
+        {
+            return HttpMethods.IsPost(call.Method);
+        }
+
+        var keyProblem = Routes.ReadKey(call, out key);
+        return keyProblem is null;
+    }
+
     private static ValueTask SendTransactionAsync(Call call, HomeRoute route, TransactionInput input, byte[] body)
     {
         var channel = new HomeChannel(
@@ -91,6 +111,7 @@ internal static class HomeRequest
         return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(keys);
     }
 
+    /// <summary>Checks a request for one row, and lets <see cref="HomeWrite"/> serve it.</summary>
     private static async ValueTask RespondAsync(Call call, HomeRoute route, Handler serveLocally)
     {
         // The home sees only this site's token, so the caller's rights are checked here.
@@ -99,18 +120,7 @@ internal static class HomeRequest
             StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange)
         );
 
-        // Lease ids differ between sites. If the home is another site, only a PUT with a valid lease id (not 0) can
-        // have it translated to the home's lease.
-        if (
-            problem is null
-            && route.Site is { } site
-            && call.Query.Has("lease")
-            && (!HttpMethods.IsPut(call.Method) || EarlyRejection.LeaseNamed(call) == 0)
-        )
-        {
-            problem = HomeWrite.ForeignLease(site);
-        }
-
+        problem ??= RejectUntranslatableLease(call, route);
         byte[] body = [];
         if (problem is null && call.IsWrite)
         {
@@ -130,6 +140,21 @@ internal static class HomeRequest
             isSingleRow: true
         );
         await (call.IsWrite ? homeWrite.WriteAsync(HomeIdempotencyKeys.Of(call, body)) : homeWrite.ReadAsync());
+    }
+
+    /// <summary>
+    /// Lease ids differ between sites. So a request that names a lease can go to another site only if that id can be
+    /// translated, which needs a PUT with a valid id (not 0).
+    /// </summary>
+    private static Problem? RejectUntranslatableLease(Call call, HomeRoute route)
+    {
+        if (route.Site is not { } remoteHome || !call.Query.Has("lease"))
+        {
+            return null;
+        }
+
+        var canBeTranslated = HttpMethods.IsPut(call.Method) && EarlyRejection.LeaseNamed(call) != 0;
+        return canBeTranslated ? null : HomeWrite.ForeignLease(remoteHome);
     }
 
     /// <summary>

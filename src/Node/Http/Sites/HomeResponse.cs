@@ -30,17 +30,9 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     public static HomeResponse Of(HttpResponseMessage response, byte[] body)
     {
         var type = response.Content.Headers.ContentType;
-        var outcome = response.StatusCode switch
-        {
-            HttpStatusCode.OK or HttpStatusCode.Created => HomeOutcome.Done,
-            HttpStatusCode.NotFound => HomeOutcome.Absent,
-            HttpStatusCode.PreconditionFailed => HomeOutcome.Unmet,
-            _ when type?.MediaType == "application/problem+json" && OutcomeOf(Parse(body)) is { } known => known,
-            >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
-            _ => HomeOutcome.Other,
-        };
+        var outcome = Classify(response.StatusCode, type?.MediaType, body);
 
-        // The entity tag is the row's revision at that site. Tag and Lease are 0 for none.
+        // The entity tag is the row's revision at that site. That and the lease are 0 for none.
         var tag =
             outcome == HomeOutcome.Done
                 ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", min: 1, max: long.MaxValue)
@@ -73,7 +65,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     {
         revision = (long?)part["revision"] ?? revision;
         var inner = (part["items"] ?? part["results"])?.AsArray() ?? [];
-        return inner.SelectMany(one => FlattenResults(one!.AsObject(), revision)).Append((part, revision));
+        return inner.SelectMany(child => FlattenResults(child!.AsObject(), revision)).Append((part, revision));
     }
 
     /// <summary>Adds what the body reports about a write.</summary>
@@ -95,17 +87,9 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
         return this with
         {
             Json = json,
-            // In a transaction or a batch, only a result with a version or a deletion has written something.
-            WrittenRevision = parts.Max(one =>
-                isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true ? one.Revision : 0
-            ),
+            WrittenRevision = parts.Max(result => isSingleRow || HasWritten(result.Part) ? result.Revision : 0),
             GeneratedKey = isSingleRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
-            // A replayed rejection for not being the home does not count: that site never decided the write.
-            IsReplayed =
-                IsReplayed
-                || parts.Exists(static one =>
-                    (bool?)one.Part["replayed"] == true && OutcomeOf(one.Part["problem"]) != HomeOutcome.NotHome
-                ),
+            IsReplayed = IsReplayed || parts.Exists(static result => IsReplayedDecision(result.Part)),
         };
     }
 
@@ -115,7 +99,30 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     public HomeReply WithVersionId() =>
         Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
 
-    private static HomeOutcome? OutcomeOf(JsonNode? problem) =>
+    private static HomeOutcome Classify(HttpStatusCode status, string? mediaType, byte[] body) =>
+        status switch
+        {
+            HttpStatusCode.OK or HttpStatusCode.Created => HomeOutcome.Done,
+            HttpStatusCode.NotFound => HomeOutcome.Absent,
+            HttpStatusCode.PreconditionFailed => HomeOutcome.Unmet,
+            _ when mediaType == "application/problem+json" && OutcomeOfProblem(Parse(body)) is { } outcome => outcome,
+            >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
+            _ => HomeOutcome.Other,
+        };
+
+    /// <summary>In a transaction or a batch, only a result with a version or a deletion has written a row.</summary>
+    private static bool HasWritten(JsonObject result) =>
+        result.ContainsKey("version") || (bool?)result["deleted"] == true;
+
+    /// <summary>
+    /// Whether a batch's item has the outcome of an earlier attempt. A replayed rejection for not being the home does
+    /// not count, because that site never decided the write.
+    /// </summary>
+    private static bool IsReplayedDecision(JsonObject item) =>
+        (bool?)item["replayed"] == true && OutcomeOfProblem(item["problem"]) != HomeOutcome.NotHome;
+
+    /// <summary>The outcome for the two error codes that a forwarded write must tell apart; otherwise null.</summary>
+    private static HomeOutcome? OutcomeOfProblem(JsonNode? problem) =>
         (string?)problem?["code"] switch
         {
             "not-home" => HomeOutcome.NotHome,

@@ -8,14 +8,19 @@ using RaftCluster.Node.Replication.Sites;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>GET /v1/sites/{name}/changes</c>: the site of this name pulls changes from this one. <c>from=REVISION</c> follows
-/// the change log, and waits for changes as long as <c>wait</c> allows.
-/// <c>copy=TABLE&amp;at=REVISION&amp;after=POSITION</c> reads a table page by page, and with <c>digest</c> returns only
-/// a hash of each page's rows. <c>id</c> and <c>lineage</c> identify the requesting site.
+/// <c>GET /v1/sites/{name}/changes</c>: the link of the site of this name pulls a page from this one. It identifies
+/// itself by its current <c>id</c>, and by its first one, the <c>lineage</c>. The request has two forms:
+/// <list type="bullet">
+/// <item><c>from=REVISION</c> reads the change log, and waits for changes as long as <c>wait</c> allows.</item>
+/// <item>
+/// <c>copy=TABLE&amp;at=REVISION&amp;after=BOOKMARK</c> reads a table's next page. With <c>digest</c> it returns only a
+/// hash of that page's rows.
+/// </item>
+/// </list>
 /// </summary>
 internal static class SiteFeed
 {
-    private const int MaxPositionLength = 2048;
+    private const int MaxBookmarkLength = 2048;
 
     /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call)
@@ -41,7 +46,7 @@ internal static class SiteFeed
                 $"the name of a shared table: {TableNames.Form}"
             )
             ?? Require(
-                after.Length < MaxPositionLength && Base64.IsValid(after),
+                after.Length < MaxBookmarkLength && Base64.IsValid(after),
                 "after",
                 "the position at which the page before ended, in base64"
             );
@@ -111,6 +116,7 @@ internal static class SiteFeed
 
             foreach (var chunk in rest.Prepend(first))
             {
+                // A later chunk may be longer than the first, so the reservation is adjusted for each.
                 call.ReserveResponse(first.Length + (2L * chunk.Length));
                 call.Response.BodyWriter.Write(chunk.Span);
 

@@ -69,17 +69,25 @@ internal static class SiteList
             Comparison: new SiteComparisonBody(
                 row.Round,
                 link.RemoteRound,
-                // The rows that differ at either site. Here: those that a running comparison has repaired, which count
-                // until it ends, and those that it or the last one has left. There: those that its last one has left.
-                Differing: (link.Comparing?.Repaired ?? 0)
-                    + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0)
-                    + (link.RemoteComparison?.Left ?? 0),
+                Differing: CountDifferingRows(row, link),
                 // Sites compare rows from the second page format on.
                 IsMutual: row.Format >= PageFormats.Second,
                 Here: ToBody(row.Compared),
                 There: ToBody(link.RemoteComparison)
             )
         );
+    }
+
+    /// <summary>
+    /// The rows that comparisons have found to differ at either site. <c>Left</c> counts those that a comparison could
+    /// not repair. The rows that a running one has repaired count too, until it ends.
+    /// </summary>
+    private static long CountDifferingRows(SiteRow row, LinkState link)
+    {
+        var running = link.Comparing;
+        var differingHere = (running?.Repaired ?? 0) + Math.Max(running?.Left ?? 0, row.Compared?.Left ?? 0);
+        var differingThere = link.RemoteComparison?.Left ?? 0;
+        return differingHere + differingThere;
     }
 
     /// <summary>Null if no comparison has ended. Round 0 is only the result of the initial copy.</summary>

@@ -10,17 +10,23 @@ namespace RaftCluster.Node.Replication.Sites;
 /// that the changes replace count toward the size, because a short page of tombstones may remove gigabytes.
 /// </summary>
 /// <remarks>
-/// The caller decides where a chunk may end, such as between two transactions. So a chunk can grow too long for memory.
-/// Its start is then staged: written to the store, where it has no effect until the end arrives.
-/// <para>Each chunk also has an estimate of the disk space that applying it needs, which <see cref="LocalSite"/> checks
-/// against the free space, and calls its weight. For example, a change of 100 bytes that replaces a row of 1,000 adds
-/// 1,100 to the chunk's size. It adds 1,100 to the disk space too, or 600 if it is a delete.</para>
+/// The caller adds changes to the open chunk, and ends that where it may, such as between two transactions. It applies
+/// the ended chunks with <see cref="ApplyFullAsync"/>, and finally the open one with <see cref="ApplyRestAsync"/>. If a
+/// huge transaction makes the open chunk too long for memory, <see cref="FreeMemoryAsync"/> stages its start: writes it
+/// to the store, where it has no effect until the end arrives.
+/// <para>
+/// Each chunk also has a weight: an estimate of the disk space that applying it needs, which is checked against the
+/// free space. For example, a change of 100 bytes that replaces a row of 1,000 adds 1,100 to the chunk's size. It adds
+/// 1,100 to the weight too, or 600 if it is a delete.
+/// </para>
 /// </remarks>
 /// <param name="maxBytes">A chunk ends at the first <see cref="EndChunkIfFull"/> beyond this size.</param>
 internal sealed class ChangeChunks(long maxBytes)
 {
     /// <summary>The chunks that have ended, and wait to be applied.</summary>
-    private readonly Queue<(ReadOnlyMemory<byte> Changes, long DiskBytes)> _fullChunks = new();
+    private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _endedChunks = new();
+
+    /// <summary>For each table seen so far, whether all its rows together are smaller than a chunk.</summary>
     private readonly Dictionary<string, bool> _isSmallTable = new(StringComparer.Ordinal);
 
     /// <summary>The chunk to which changes are added, without its staged start.</summary>
@@ -29,17 +35,17 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <summary>The bytes of the open chunk's changes, and of the local rows that they replace.</summary>
     private long _openChunkSize;
 
-    /// <summary>The estimated disk space for the open chunk, including its staged start.</summary>
-    private long _openChunkDiskBytes;
+    /// <summary>The weight of the open chunk, including its staged start.</summary>
+    private long _openChunkWeight;
 
     /// <summary>Describes the staged start of the next chunk to apply; default if nothing is staged.</summary>
     private StagedChunks _staged;
 
-    /// <summary>The open chunk: the changes after the full chunks, except for those that are staged.</summary>
+    /// <summary>The open chunk: the changes after the ended chunks, except for those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _openChunk.WrittenMemory;
 
     /// <summary>The bytes of changes that are buffered in memory.</summary>
-    public long Bytes => _openChunk.WrittenCount + _fullChunks.Sum(static chunk => (long)chunk.Changes.Length);
+    public long Bytes => _openChunk.WrittenCount + _endedChunks.Sum(static chunk => (long)chunk.Changes.Length);
 
     /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
     /// <param name="rows">The local rows.</param>
@@ -47,20 +53,13 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <param name="record">The change's decoded record: the row's key and versions.</param>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
-        // A table that is smaller than one chunk can't add much, so its rows are not read.
-        if (!_isSmallTable.TryGetValue(change.Table, out var isSmall))
-        {
-            isSmall = rows.SizeOf(change.Table).Bytes < maxBytes;
-            _isSmallTable[change.Table] = isSmall;
-        }
-
+        var replaced = ReplacedBytes(rows, change.Table, record);
         Add(change);
-        var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
         _openChunkSize += replaced;
 
         // A delete only moves the old value into the history, so half of it counts, as a rough estimate. For any other
         // change all of it counts, because the merge may write that value again.
-        _openChunkDiskBytes += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
+        _openChunkWeight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 
     /// <summary>Adds a change that replaces no row.</summary>
@@ -68,7 +67,7 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         change.WriteTo(_openChunk);
         _openChunkSize += change.Record.Length;
-        _openChunkDiskBytes += change.Record.Length;
+        _openChunkWeight += change.Record.Length;
     }
 
     /// <summary>Ends the current chunk if it is full.</summary>
@@ -85,15 +84,15 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         if (_openChunk.WrittenCount > 0)
         {
-            _fullChunks.Enqueue((_openChunk.WrittenMemory, _openChunkDiskBytes));
+            _endedChunks.Enqueue((_openChunk.WrittenMemory, _openChunkWeight));
             _openChunk = new ArrayBufferWriter<byte>();
             _openChunkSize = 0;
-            _openChunkDiskBytes = 0;
+            _openChunkWeight = 0;
         }
     }
 
     /// <summary>
-    /// Applies the full chunks, provided that the definitions of <paramref name="tables"/> are unchanged. The link's
+    /// Applies the ended chunks, provided that the definitions of <paramref name="tables"/> are unchanged. The link's
     /// position does not advance, so after a failure it applies these changes again, which has no effect.
     /// </summary>
     /// <returns>The site's row with its new revision.</returns>
@@ -105,22 +104,22 @@ internal sealed class ChangeChunks(long maxBytes)
     )
     {
         // A chunk leaves the queue only after it was applied, so that a failed attempt can be retried.
-        while (_fullChunks.TryPeek(out var chunk))
+        while (_endedChunks.TryPeek(out var chunk))
         {
             // Only the first chunk can have a staged start, which is applied together with it.
             var staged = _staged with
             {
-                Weight = chunk.DiskBytes,
+                Weight = chunk.Weight,
             };
             site = await local.ApplyAsync(site, staged, chunk.Changes, tables, stop);
             _staged = default;
-            _fullChunks.Dequeue();
+            _endedChunks.Dequeue();
         }
 
         return site;
     }
 
-    /// <summary>Frees memory: applies the full chunks, and stages most of a long unfinished one in the store.</summary>
+    /// <summary>Frees memory: applies the ended chunks, and stages most of a long open one in the store.</summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> FreeMemoryAsync(
         LocalSite local,
@@ -134,7 +133,7 @@ internal sealed class ChangeChunks(long maxBytes)
         // StageAsync writes pieces of one log entry each, and returns the last piece unstaged.
         var stagedBefore = _staged with
         {
-            Weight = _openChunkDiskBytes,
+            Weight = _openChunkWeight,
         };
         (site, _staged, var unstaged) = await local.StageAsync(site, stagedBefore, Rest, stop);
 
@@ -155,5 +154,20 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <see cref="ApplyFullAsync"/>.
     /// </summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
-        local.ApplyAsync(site, _staged with { Weight = _openChunkDiskBytes }, Rest, tables, stop);
+        local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, Rest, tables, stop);
+
+    /// <summary>
+    /// The length of the local row that a record replaces. It is 0 for a table that is smaller than one chunk, which
+    /// can't add much, so that its rows need not be read.
+    /// </summary>
+    private int ReplacedBytes(IRowReader rows, string table, SharedRecord record)
+    {
+        if (!_isSmallTable.TryGetValue(table, out var isSmall))
+        {
+            isSmall = rows.SizeOf(table).Bytes < maxBytes;
+            _isSmallTable[table] = isSmall;
+        }
+
+        return isSmall ? 0 : rows.Get(table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+    }
 }

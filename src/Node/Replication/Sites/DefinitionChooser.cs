@@ -57,13 +57,7 @@ internal sealed class DefinitionChooser(LocalSite local)
         }
 
         var pair = new DefinitionPair(localTable.Definition, remote, self.Name, head.Site.Name);
-        // A table without sites is not shared here.
-        if (pair.Local.Sites.IsEmpty)
-        {
-            // Another site must not gain access to a local table just by naming it.
-            throw new LinkException(LinkReason.Definition, ShareAdvice.OfUnshared(name, remote, pair.RemoteSite));
-        }
-
+        ThrowIfNotSharedHere(name, pair);
         if (!AreCompatible(pair, localTable, isJoining))
         {
             var advice = ShareAdvice.OfDifferent(name, pair.Local, remote, pair.RemoteSite);
@@ -84,15 +78,20 @@ internal sealed class DefinitionChooser(LocalSite local)
 
         if (RemoteOwnerWinsTie(pair))
         {
-            // Keep the sites of both lists: the remote [A, B] and the local [B, A, C] give [A, B, C]. If that adds any
-            // to the remote list, raise the edition, so that the other site adopts the longer one.
-            ImmutableArray<string> allSites = [.. remote.Sites.Union(pair.Local.Sites)];
-            var addsSites = allSites.Length > remote.Sites.Length;
-            return pair.AdoptRemote(allSites, addsSites ? remote.Sharing.Edition + 1 : remote.Sharing.Edition);
+            return AdoptRemoteWithSitesOfBoth(pair);
         }
 
         _settled[name] = (localTable.Revision, remote);
         return null;
+    }
+
+    /// <summary>Another site must not gain access to an unshared local table just by naming it.</summary>
+    private static void ThrowIfNotSharedHere(string name, DefinitionPair pair)
+    {
+        if (pair.Local.Sites.IsEmpty)
+        {
+            throw new LinkException(LinkReason.Definition, ShareAdvice.OfUnshared(name, pair.Remote, pair.RemoteSite));
+        }
     }
 
     /// <summary>
@@ -138,18 +137,8 @@ internal sealed class DefinitionChooser(LocalSite local)
             return true;
         }
 
-        // Two different shapes under one edition: neither is the later one.
-        if (pair.HaveSameEdition)
-        {
-            return false;
-        }
-
-        // Different owners may have counted their editions independently, so that the higher one need not be the later.
-        // That is so if the local table is only now joining, or the site with the lower edition acts as the owner too.
-        var olderClaimsOwnership = pair.IsRemoteNewer
-            ? pair.LocalOwner == pair.LocalSite
-            : pair.RemoteOwner == pair.RemoteSite;
-        if (!pair.HaveSameOwner && (isJoining || olderClaimsOwnership))
+        // The shapes differ, so one of them must be the later one.
+        if (pair.HaveSameEdition || MayBeCountedIndependently(pair, isJoining))
         {
             return false;
         }
@@ -163,6 +152,18 @@ internal sealed class DefinitionChooser(LocalSite local)
         // The other site is known to take part in the table if this one has already copied it from there.
         var hasRemoteJoined = IsFollowed(localTable, pair.RemoteSite);
         return IsValidSuccessor(older: pair.Remote, newer: pair.Local, olderHasJoined: hasRemoteJoined);
+    }
+
+    /// <summary>
+    /// Whether two owners may each have counted the editions on their own, so that the higher need not be the later.
+    /// That is so if the local table is only now joining, or the site with the lower edition acts as an owner too.
+    /// </summary>
+    private static bool MayBeCountedIndependently(DefinitionPair pair, bool isJoining)
+    {
+        var olderClaimsOwnership = pair.IsRemoteNewer
+            ? pair.LocalOwner == pair.LocalSite
+            : pair.RemoteOwner == pair.RemoteSite;
+        return !pair.HaveSameOwner && (isJoining || olderClaimsOwnership);
     }
 
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
@@ -201,6 +202,18 @@ internal sealed class DefinitionChooser(LocalSite local)
         pair.HaveSameEdition
         && string.CompareOrdinal(pair.RemoteOwner, pair.LocalOwner) < 0
         && pair.Local.Sites.Contains(pair.RemoteOwner);
+
+    /// <summary>
+    /// Adopts the remote definition, but loses no site: the remote [A, B] and the local [B, A, C] give [A, B, C]. If
+    /// that adds any to the remote list, the edition rises, so that the other site adopts the longer one.
+    /// </summary>
+    private static TableDefinition AdoptRemoteWithSitesOfBoth(DefinitionPair pair)
+    {
+        var remote = pair.Remote;
+        ImmutableArray<string> allSites = [.. remote.Sites.Union(pair.Local.Sites)];
+        var addsSites = allSites.Length > remote.Sites.Length;
+        return pair.AdoptRemote(allSites, addsSites ? remote.Sharing.Edition + 1 : remote.Sharing.Edition);
+    }
 
     /// <summary>
     /// Whether this site has no rows that were written under an unrelated definition: the table is empty, or its

@@ -3,11 +3,20 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Goes through the tables that another site advertises in each page, and finds those that the link can replicate. For
-/// each table it parses the definition (<see cref="RemoteDefinitions"/>), checks that the two tables have more in
-/// common than their name (<see cref="LineageTracker"/>), and creates or updates the local one
-/// (<see cref="DefinitionChooser"/>).
+/// Finds the tables that a link can replicate, and keeps their local definitions up to date. The link calls it for
+/// every page, whose head advertises the tables that the other site shares with this one. For each of them it:
+/// <list type="number">
+/// <item>parses the other site's definition (<see cref="RemoteDefinitions"/>);</item>
+/// <item>ignores the table if this site has chosen not to share it with that site;</item>
+/// <item>checks that the two tables have more in common than their name (<see cref="LineageTracker"/>);</item>
+/// <item>creates or updates the local table (<see cref="DefinitionChooser"/>), and records that the two merge.</item>
+/// </list>
 /// </summary>
+/// <remarks>
+/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in a table that is
+/// not followed yet is only reported, and the link continues with the others. A fault in a followed table stalls the
+/// link, whose position would otherwise pass that table's changes.
+/// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class DefinitionSync(LocalSite local)
 {
@@ -27,15 +36,7 @@ internal sealed class DefinitionSync(LocalSite local)
         CancellationToken stop
     )
     {
-        // All three cache their results by table. The entries of tables that are gone must not accumulate.
-        var hasStaleEntries = _remoteDefinitions.CachedCount > head.Tables.Length;
-        if (hasStaleEntries)
-        {
-            _remoteDefinitions.ClearCache();
-            _chooser.ClearCache();
-            _lineages.ClearCache();
-        }
-
+        ClearCachesIfTablesAreGone(head);
         var tables = new List<LinkedTable>();
         var problem = (LinkException?)null;
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
@@ -82,6 +83,17 @@ internal sealed class DefinitionSync(LocalSite local)
         }
     }
 
+    /// <summary>All three helpers cache their results by table. Those of dropped tables must not accumulate.</summary>
+    private void ClearCachesIfTablesAreGone(PageHead head)
+    {
+        if (_remoteDefinitions.CachedCount > head.Tables.Length)
+        {
+            _remoteDefinitions.ClearCache();
+            _chooser.ClearCache();
+            _lineages.ClearCache();
+        }
+    }
+
     /// <summary>
     /// Reconciles one table. <c>copy</c> is the record of its earlier initial copy from the site, if any.
     /// </summary>
@@ -98,60 +110,72 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // A table is followed (the link applies its changes) if its initial copy was made under the current sharing at
-        // both sites. The remote half of that needs the parsed definition. If parsing fails, the local half decides.
-        var isFollowed = WasCopiedIntoCurrentSharing(copy, localTable);
+        // A table is followed if its copy was made under the current sharing at both sites.
+        var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
+
+        TableDefinition remote;
         try
         {
-            var remote = _remoteDefinitions.Parse(advertised, self.Name, site.Name);
+            remote = _remoteDefinitions.Parse(advertised, self.Name, site.Name);
+        }
+        catch (LinkException fault) when (ConcernsOneTable(fault) && !wasCopiedIntoLocalSharing)
+        {
+            return (Table: null, Problem: fault);
+        }
 
-            // There is the id (base) of the other site's sharing at the time of the copy.
-            var wasCopiedFromRemoteSharing = copy?.There == remote.Sharing.Base;
-            isFollowed &= wasCopiedFromRemoteSharing;
-            if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
-            {
-                return (Table: null, Problem: null);
-            }
+        // There is the id (base) of the other site's sharing at the time of the copy.
+        var wasCopiedFromRemoteSharing = copy?.There == remote.Sharing.Base;
+        if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
+        {
+            return (Table: null, Problem: null);
+        }
 
-            // Check says why the two tables are not the same one (mismatch), or else whether the local one is newly
-            // shared and must accept the other's owner (isJoining). A followed table has passed it before its copy.
-            var (mismatch, isJoining) = isFollowed
+        var isFollowed = wasCopiedIntoLocalSharing && wasCopiedFromRemoteSharing;
+        try
+        {
+            // A followed table has passed this check before its copy. "isJoining" means that the local table is newly
+            // shared, and must accept the owner of the other one.
+            var (whyKeptApart, isJoining) = isFollowed
                 ? default
                 : _lineages.Check(advertised, remote, localTable?.Definition, copy, site, self.Name);
-            if (mismatch is not null)
+            if (whyKeptApart is not null)
             {
-                return (null, new LinkException(LinkReason.Definition, mismatch));
+                return (Table: null, Problem: new LinkException(LinkReason.Definition, whyKeptApart));
             }
 
-            // Choose returns the definition to store here, or null if the current one stays.
-            if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } adopted)
+            if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
             {
-                localTable = await local.DefineAsync(advertised.Name, localTable, adopted, stop);
+                localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
             }
 
-            // DefineAsync returns the table as it is now. A client may just have dropped it, or removed that site.
+            // A client may just have dropped the table, or removed that site from it.
             if (localTable?.Definition.Sites.Contains(site.Name) != true)
             {
                 return (Table: null, Problem: null);
             }
 
             var linked = new LinkedTable(localTable, remote, advertised);
-
-            // Record in the table's lineage that it merges with the other site's, for later calls of Check.
-            if (StoresLineages(self))
-            {
-                linked = await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop);
-            }
-
-            return (linked, null);
+            return (await RecordMergeAsync(linked, isFollowed, self, stop), Problem: null);
         }
         catch (LinkException fault) when (ConcernsOneTable(fault) && !isFollowed)
         {
-            // No changes of this table are applied yet, so the link can continue with the others. For a followed table
-            // the fault stalls the link instead, whose position would otherwise pass that table's changes.
-            return (null, fault);
+            return (Table: null, Problem: fault);
         }
     }
+
+    /// <summary>
+    /// Records in the table's lineage that it merges with the other site's, and returns the table as it is afterwards.
+    /// Under version 1 of the merge rules, for which <c>Rules</c> is null, a site stores no lineages.
+    /// </summary>
+    private ValueTask<LinkedTable> RecordMergeAsync(
+        LinkedTable table,
+        bool isFollowed,
+        OwnSite self,
+        CancellationToken stop
+    ) =>
+        self.Rules is null
+            ? ValueTask.FromResult(table)
+            : _lineages.RecordMergeAsync(table, isFollowed, self.Name, stop);
 
     /// <summary>
     /// Whether the local table still has the sharing into which a copy was made. <c>Here</c> is the id (base) of that
@@ -159,9 +183,6 @@ internal sealed class DefinitionSync(LocalSite local)
     /// </summary>
     private static bool WasCopiedIntoCurrentSharing(CopiedTable? copy, Table? localTable) =>
         copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
-
-    /// <summary>A site stores no lineages under version 1 of the merge rules, for which <c>Rules</c> is null.</summary>
-    private static bool StoresLineages(OwnSite self) => self.Rules is not null;
 
     /// <summary>Whether a fault only says that a definition does not fit, or needs a later release.</summary>
     private static bool ConcernsOneTable(LinkException fault) =>

@@ -7,10 +7,15 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class MissingBaseException() : Exception("the base of a delta is not here");
 
 /// <summary>
-/// Turns the deltas (<see cref="RecordDelta"/>) of one page back into whole records, before they are validated and
-/// enter the log. A delta's base is in an earlier record of the same page, which is not applied yet, or in one of the
-/// row's latest records here.
+/// Turns the deltas of one page back into whole records, before they are validated and enter the log. A delta
+/// (<see cref="RecordDelta"/>) saves bandwidth for a large row: it has only the difference from an earlier record of
+/// that row, its base.
 /// </summary>
+/// <remarks>
+/// Example: site B changes one column of a large row twice, and sends both writes in one page. The first delta's base
+/// is the record that is stored here. The second one's base is the result of the first, which is not stored yet. So the
+/// expander remembers the page's records, and tries that of the row first, and then the row's latest local records.
+/// </remarks>
 internal sealed class DeltaExpander
 {
     /// <summary>
@@ -20,11 +25,12 @@ internal sealed class DeltaExpander
     private const int MaxRecordsSearched = 16;
 
     /// <summary>
-    /// Only a page's last transaction can take it far beyond its usual length, and a transaction has each row once. So
-    /// the records beyond this many bytes are no base of any delta in the page.
+    /// How many bytes of a page's records are remembered as possible bases. Only a huge last transaction makes a page
+    /// longer than this. Its records are no bases within the page, because a transaction has each row only once.
     /// </summary>
     private const int MaxRememberedBytes = 2 * SitePageBuilder.MaxBytes;
 
+    /// <summary>Each row's last record in this page, by its table and its key in hexadecimal.</summary>
     private readonly Dictionary<(string Table, string Key), ReadOnlyMemory<byte>> _earlierInPage = [];
     private long _rememberedBytes;
 
@@ -42,29 +48,39 @@ internal sealed class DeltaExpander
             change = new SiteChange(SiteChangeKind.Row, change.Table, Rebuild(rows, change.Table, change.Record));
         }
 
-        if (
-            change is { Kind: SiteChangeKind.Row, Record.Length: >= RecordDelta.MinBaseLength }
-            && _rememberedBytes < MaxRememberedBytes
-        )
+        RememberIfPossibleBase(change);
+        return change;
+    }
+
+    private void RememberIfPossibleBase(SiteChange change)
+    {
+        // The sender makes no deltas against short records.
+        var isLargeRow = change is { Kind: SiteChangeKind.Row, Record.Length: >= RecordDelta.MinBaseLength };
+        if (isLargeRow && _rememberedBytes < MaxRememberedBytes)
         {
             var key = IncomingChanges.Parse(change.Record, SharedRecord.KeyOf);
             _earlierInPage[(change.Table, Convert.ToHexString(key.Span))] = change.Record;
             _rememberedBytes += change.Record.Length;
         }
-
-        return change;
     }
 
+    /// <summary>Tries a delta on the row's earlier records, until one of them is its base.</summary>
     private byte[] Rebuild(IRowReader rows, string table, ReadOnlyMemory<byte> encoded)
     {
+        // Parse runs the given function, and turns malformed bytes into a LinkException.
         var delta = IncomingChanges.Parse(encoded, static bytes => new RecordDelta(bytes));
-        return EarlierRecords(rows, table, delta.Key)
-                .Select(earlier => IncomingChanges.Parse(earlier, delta.TryApplyTo))
-                .FirstOrDefault(static record => record is not null)
-            ?? throw new MissingBaseException();
+        foreach (var earlier in EarlierRecords(rows, table, delta.Key))
+        {
+            if (IncomingChanges.Parse(earlier, delta.TryApplyTo) is { } record)
+            {
+                return record;
+            }
+        }
+
+        throw new MissingBaseException();
     }
 
-    // The latest first.
+    /// <summary>A row's records, the latest first: the one in this page, and then those in the local history.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> EarlierRecords(IRowReader rows, string table, ReadOnlyMemory<byte> key)
     {
         if (_earlierInPage.TryGetValue((table, Convert.ToHexString(key.Span)), out var inPage))

@@ -12,6 +12,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Example: sites A, B and C share <c>orders</c>, and the pages that B sends to A stop listing it. If B no longer
 /// shares it at all, B has left, and A removes B from the definition. If B still shares it with C under a higher
 /// edition, A was removed, and stops sharing the table. Otherwise A waits.
+/// <para>
+/// In this file, <c>self</c> is this site, and <c>site</c> is the local row about the other one. Its list <c>Copied</c>
+/// has an entry for each table that was copied from there, with the ids of the two sharings that the copy connected:
+/// <c>Here</c> is the local one, and <c>There</c> the other site's. Silencing an entry moves <c>Here</c> to
+/// <c>Silent</c>, so that the link no longer follows the table. A table's current sharing has the id <c>Base</c>.
+/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
@@ -20,11 +26,6 @@ internal sealed class Departures(LocalSite local)
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
     /// <returns>Whether the site's row was written. The link then discards the page, and requests it again.</returns>
-    /// <remarks>
-    /// <c>site.Copied</c> has an entry for each table that was copied from the other site. Its <c>Here</c> is the base
-    /// origin of the local sharing, and <c>There</c> that of the other site's. While the other site is silent, the
-    /// local base origin is in <c>Silent</c> instead of <c>Here</c>, which is then 0.
-    /// </remarks>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         var hasNewId = head.Site.Id != site.Id;
@@ -35,36 +36,14 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
+        // First the rare case of tables that were never copied from that site, and then those that were.
         await HandleLeftBeforeCopyAsync(self, site, head, stop);
         var advertised = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
         var copied = site.Copied;
         foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
         {
-            if (FindTableStillSharedWith(site, copy) is not { } table)
-            {
-                // The local definition already agrees that the two sites don't share it.
-                copied = copied.Remove(copy);
-                continue;
-            }
-
-            var areOthersSilent = AreOthersSilent(table, self, site);
-            var next = DefinitionAfterDeparture(
-                table.Definition,
-                self.Name,
-                site.Name,
-                remoteBase: copy.There,
-                head,
-                areOthersSilent
-            );
-            if (next is null)
-            {
-                // The reason is unknown. Stop following the table, and decide at a later page.
-                copied = copied.Replace(copy, copy.Silenced());
-                continue;
-            }
-
-            _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, next), stop);
-            copied = copied.Remove(copy);
+            var isResolved = await TryResolveDepartureAsync(self, site, head, copy, stop);
+            copied = isResolved ? copied.Remove(copy) : copied.Replace(copy, copy.Silenced());
         }
 
         if (copied.SequenceEqual(site.Copied))
@@ -74,21 +53,6 @@ internal sealed class Departures(LocalSite local)
 
         _ = await local.StoreRowAsync(site with { Copied = copied }, stop);
         return true;
-    }
-
-    /// <summary>
-    /// The sending side of <see cref="HandleLeftBeforeCopyAsync"/>: lists the tables that this site has copied from
-    /// another site and no longer shares, for the head of a page to that site; null for none.
-    /// </summary>
-    /// <param name="site">The requesting site.</param>
-    /// <param name="shared">The names of all tables that this site shares.</param>
-    public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
-    {
-        var left = site
-            .Copied.Where(copy => !shared.Contains(copy.Table))
-            .Select(static copy => new LeftTable(copy.Table, copy.There))
-            .ToImmutableArray();
-        return left.IsEmpty ? null : left;
     }
 
     /// <summary>
@@ -103,6 +67,39 @@ internal sealed class Departures(LocalSite local)
                     + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
             )
             : null;
+
+    /// <summary>Brings the local definition in line with the fact that the site no longer advertises a table.</summary>
+    /// <returns>False if the reason is still unknown, so that a later page must decide.</returns>
+    private async ValueTask<bool> TryResolveDepartureAsync(
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        CopiedTable copy,
+        CancellationToken stop
+    )
+    {
+        if (FindTableStillSharedWith(site, copy) is not { } table)
+        {
+            // The local definition already agrees that the two sites don't share it.
+            return true;
+        }
+
+        var newDefinition = DefinitionAfterDeparture(
+            table.Definition,
+            self.Name,
+            site.Name,
+            remoteBase: copy.There,
+            head,
+            AreOthersSilent(table, self, site)
+        );
+        if (newDefinition is null)
+        {
+            return false;
+        }
+
+        _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), stop);
+        return true;
+    }
 
     /// <summary>
     /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
@@ -179,7 +176,8 @@ internal sealed class Departures(LocalSite local)
         return isOfCurrentSharing && table.Definition.Sites.Contains(site.Name) ? table : null;
     }
 
-    private static bool IsAdvertised(PageHead head, string table) => head.Tables.Any(one => one.Name == table);
+    private static bool IsAdvertised(PageHead head, string table) =>
+        head.Tables.Any(advertised => advertised.Name == table);
 
     /// <summary>Whether the entry was silenced under the table's current sharing.</summary>
     private static bool IsSilent(CopiedTable copy, Table table) =>
@@ -221,6 +219,21 @@ internal sealed class Departures(LocalSite local)
                 _ = await local.DefineAsync(table.Name, table, newDefinition, stop);
             }
         }
+    }
+
+    /// <summary>
+    /// The sending side of <see cref="HandleLeftBeforeCopyAsync"/>: lists the tables that this site has copied from
+    /// another site and no longer shares, for the head of a page to that site; null for none.
+    /// </summary>
+    /// <param name="site">The requesting site.</param>
+    /// <param name="shared">The names of all tables that this site shares.</param>
+    public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
+    {
+        var left = site
+            .Copied.Where(copy => !shared.Contains(copy.Table))
+            .Select(static copy => new LeftTable(copy.Table, copy.There))
+            .ToImmutableArray();
+        return left.IsEmpty ? null : left;
     }
 
     /// <summary>

@@ -71,10 +71,12 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             return null;
         }
 
-        if (FindRemoteDefinitionsIfCaughtUp(table) is not var (self, remoteDefinitions))
+        if (FindRemoteDefinitionsIfCaughtUp(table) is not { } caughtUp)
         {
             return null;
         }
+
+        var (self, remoteDefinitions) = caughtUp;
 
         // This site has caught up with all others, so its lost writes are back. Vacant homes wait for the next call.
         if (isBlocked)
@@ -122,7 +124,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         {
             // A head advertises the definitions of the tables that its site shares with this one. Being caught up with
             // that site covers this table only if the table's initial copy from there is complete (HasCopyOf).
-            var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(one => one.Name == table.Name);
+            var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(remote => remote.Name == table.Name);
             if (advertised is null || SiteRow.Read(rows, site)?.HasCopyOf(table) != true)
             {
                 return null;

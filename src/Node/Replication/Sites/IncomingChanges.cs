@@ -8,9 +8,9 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Validates the changes that arrive from another site before they enter the Raft log, where every replica must be able
-/// to apply them. It also tells which of them are new here.
+/// to apply them. <c>IncomingChanges.Novelty.cs</c> tells which of them are new here.
 /// </summary>
-internal static class IncomingChanges
+internal static partial class IncomingChanges
 {
     /// <summary>
     /// How far another site's clock may be ahead, because its writes would win all conflicts for that long. The same
@@ -91,92 +91,12 @@ internal static class IncomingChanges
         return isKnown ? null : new SiteChange(SiteChangeKind.Forgotten, table.Name, encoded);
     }
 
-    /// <summary>
-    /// Whether a change would add anything to the local rows. With three or more sites, each change arrives over
-    /// several links.
-    /// </summary>
-    public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord incoming) =>
-        kind switch
-        {
-            SiteChangeKind.Row => IsNewRow(rows, table, incoming),
-            // Replaced removes a lost version. It counts as new even if that version is not stored here, because an
-            // earlier change of the same page may be about to store it.
-            SiteChangeKind.Replaced => true,
-            _ => IsNewLostVersion(rows, table, incoming),
-        };
-
-    /// <summary>
-    /// Whether a change has a large merged row exactly as it is stored here, so that it need not even be decoded. That
-    /// is usual after concurrent writes, because each site sends the result of its merge to the other.
-    /// </summary>
-    /// <exception cref="LinkException">The change is malformed.</exception>
-    public static bool IsStoredAlready(IRowReader rows, Table table, in SiteChange change)
-    {
-        var isLargeRow = change is { Kind: SiteChangeKind.Row, Record.Length: >= RecordDelta.MinBaseLength };
-        if (!isLargeRow || table.Definition.Conflicts != ConflictRule.Merge)
-        {
-            return false;
-        }
-
-        var recordKey = SharedRows.RecordKeyOf(table.Name, Parse(change.Record, SharedRecord.KeyOf).Span);
-        return rows.Get(SystemTables.Versions, recordKey, rows.Position.Revision) is { } stored
-            && SharedRecord.AreSame(stored.Value, change.Record);
-    }
-
-    /// <summary>
-    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send. A
-    /// comparison repairs such a row, but does not report it as a difference.
-    /// </summary>
-    public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord incoming)
-    {
-        var stored = SharedRows.Read(
-            rows,
-            table.Name,
-            incoming.Key,
-            rows.Position.Revision,
-            table.Definition.Sharing.Base
-        );
-        // Lacks tells whether merging the incoming record would add anything to the stored one.
-        return stored.Expiries.IsEmpty && !stored.Lacks(incoming with { Expiries = Expiries.None });
-    }
-
     // A merged row builds its content when that is first read, and that too may find it malformed.
     private static SharedRecord ReadWithContent(ReadOnlyMemory<byte> bytes)
     {
         var record = SharedRecord.Read(bytes);
         _ = record.Versions.Newest?.Content;
         return record;
-    }
-
-    private static bool IsNewRow(IRowReader rows, Table table, SharedRecord incoming)
-    {
-        var revision = rows.Position.Revision;
-        var stamp = incoming.Versions.Newest!.Stamp;
-        var stored = SharedRows.Read(rows, table.Name, incoming.Key, revision, table.Definition.Sharing.Base);
-        var isTombstoneOfUnknownRow = stored.Versions.Newest is null && incoming.IsTombstone;
-        if (isTombstoneOfUnknownRow && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp))
-        {
-            // This site has already forgotten that tombstone, and must not store it again.
-            return false;
-        }
-
-        // A record can revive a row that has expired here, because the other site has kept it alive. If that site has
-        // not seen all writes of the row yet, the merge would skip the record. It sends the row again once it has.
-        return stored.Lacks(incoming) && !stored.MustDelayRevival(incoming);
-    }
-
-    /// <summary>A lost version is new if it is not stored, or names more winners than the stored one.</summary>
-    private static bool IsNewLostVersion(IRowReader rows, Table table, SharedRecord incoming)
-    {
-        var key = SharedRows.LostVersionKeyOf(table.Name, incoming.Key.Span, incoming.Versions.Newest!.Stamp);
-        if (rows.Get(SystemTables.Conflicts, key, rows.Position.Revision) is not { } stored)
-        {
-            return true;
-        }
-
-        // The winners are the writes that it lost to. AddWinners returns null if the incoming ones add nothing.
-        var winners = ConflictRecord.AddWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(incoming));
-        return winners is not null;
     }
 
     /// <summary>

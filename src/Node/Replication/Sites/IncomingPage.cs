@@ -18,9 +18,11 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MaxBytes = 8 << 20;
 
+    /// <summary>The changes that have arrived, and are not validated and buffered yet.</summary>
     private readonly Queue<SiteChange> _pending = new();
-    private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, Table> _tables = followed.ToDictionary(
+
+    private readonly Dictionary<string, Table> _writtenTables = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Table> _followedTables = followed.ToDictionary(
         static table => table.Local.Name,
         static table => table.Local,
         StringComparer.Ordinal
@@ -30,7 +32,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public ChangeChunks Chunks { get; } = new(MaxBytes);
 
     /// <summary>The tables that they change.</summary>
-    public IReadOnlyCollection<Table> WrittenTables => _written.Values;
+    public IReadOnlyCollection<Table> WrittenTables => _writtenTables.Values;
 
     /// <summary>
     /// Whether changes have arrived that are not in <see cref="Chunks"/> yet. A short piece with deltas can expand to
@@ -49,12 +51,13 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public bool MayUnblockForwardedWrite { get; private set; }
 
     /// <summary>
-    /// Whether this site still applies version 1 of the merge rules, which knows neither <c>JustLost</c> nor deadlines.
+    /// Whether this site still applies version 1 of the merge rules, as older releases do. It has no deadlines,
+    /// and does not know the kind of change <c>JustLost</c>.
     /// </summary>
     private bool UsesFirstRules => self.Rules is null;
 
     /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
-    public bool Follows(string table) => _tables.ContainsKey(table);
+    public bool Follows(string table) => _followedTables.ContainsKey(table);
 
     /// <summary>
     /// Validates and buffers the next changes of the page. If one of them expires a row that this site has kept alive,
@@ -73,42 +76,54 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         var leasesToRenew = new HashSet<long>();
         using var rows = local.Store.Read();
         IncomingChanges.ParseList(changes).ForEach(_pending.Enqueue);
-        var growth = 0L;
-        while (growth < MaxBytes && _pending.TryDequeue(out var change))
+
+        // Deltas grow when they are expanded. Once that has added a chunk's worth of bytes, the rest stays pending.
+        var bytesAddedByDeltas = 0L;
+        while (bytesAddedByDeltas < MaxBytes && _pending.TryDequeue(out var change))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
-                // A commit ends a transaction. A chunk may end only here, so that each one is applied atomically.
-                Chunks.Add(change);
-                Chunks.EndChunkIfFull();
-                TransactionCount++;
+                EndTransaction(change);
             }
-            else if (_tables.TryGetValue(change.Table, out var table))
+            else if (_followedTables.TryGetValue(change.Table, out var table))
             {
-                // Only the changes of followed tables get here.
-                var receivedLength = change.Record.Length;
-                change = deltas?.Expand(rows, change) ?? change;
-                growth += change.Record.Length - receivedLength;
-                if (IncomingChanges.IsStoredAlready(rows, table, change))
-                {
-                    continue;
-                }
-
-                // Check throws if a change is invalid, as is a delta that was not requested.
-                var record = IncomingChanges.Check(change, table, now, rows);
-                MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
-
-                // With more sites, a change also arrives over the links to the others, and may be here already. With
-                // two, this is the only link, so the read of the local row is saved.
-                var isOnlyLink = table.Definition.Sites.Length == 2;
-                if (isOnlyLink || IncomingChanges.IsNew(rows, table, change.Kind, record))
-                {
-                    Buffer(rows, table, change, record, leasesToRenew);
-                }
+                var expanded = deltas?.Expand(rows, change) ?? change;
+                bytesAddedByDeltas += expanded.Record.Length - change.Record.Length;
+                BufferIfNew(rows, table, expanded, now, leasesToRenew);
             }
         }
 
         return leasesToRenew;
+    }
+
+    /// <summary>A chunk may end only with a transaction, so that each transaction is applied atomically.</summary>
+    private void EndTransaction(SiteChange commit)
+    {
+        Chunks.Add(commit);
+        Chunks.EndChunkIfFull();
+        TransactionCount++;
+    }
+
+    /// <summary>Validates a change of a row, and buffers it unless this site is known to have it.</summary>
+    private void BufferIfNew(IRowReader rows, Table table, SiteChange change, long now, HashSet<long> leasesToRenew)
+    {
+        // A shortcut for large rows, which compares their bytes without decoding them.
+        if (IncomingChanges.IsStoredAlready(rows, table, change))
+        {
+            return;
+        }
+
+        // This throws if the change is invalid.
+        var record = IncomingChanges.Check(change, table, now, rows);
+        MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
+
+        // With more than two sites, the change may have arrived over another link already. With two, it can't have, so
+        // the read of the local row is saved.
+        var isOnlyLink = table.Definition.Sites.Length == 2;
+        if (isOnlyLink || IncomingChanges.IsNew(rows, table, change.Kind, record))
+        {
+            Buffer(rows, table, change, record, leasesToRenew);
+        }
     }
 
     private void Buffer(
@@ -120,10 +135,10 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     )
     {
         Chunks.Add(rows, MarkIfLost(change), record);
-        _written[table.Name] = table;
+        _writtenTables[table.Name] = table;
 
         // The lease of the row, if this change expires it although it was kept alive here; 0 for none.
-        var lease = UsesFirstRules ? 0 : SharedLeases.FindLeaseExpiredEarly(local, rows, table, record);
+        var lease = UsesFirstRules ? 0 : EarlyExpiries.FindLeaseExpiredEarly(local, rows, table, record);
         if (lease > 0)
         {
             leasesToRenew.Add(lease);
@@ -131,9 +146,9 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     }
 
     /// <summary>
-    /// Marks a lost version (one that a conflict has discarded) as <c>JustLost</c>: it comes from the other site's log,
-    /// not from a table copy. <c>RowLosses</c> skips such a version if the local row has already replaced it, so that
-    /// one which was dropped here does not return.
+    /// Gives a lost version (one that a conflict has discarded) the kind <c>JustLost</c>, which tells the merge that it
+    /// comes from the other site's log, and not from a table copy. The merge skips such a version if the local row has
+    /// already replaced it. Otherwise a version that was dropped here would return.
     /// </summary>
     private SiteChange MarkIfLost(SiteChange change) =>
         change.Kind == SiteChangeKind.Lost && !UsesFirstRules ? change with { Kind = SiteChangeKind.JustLost } : change;

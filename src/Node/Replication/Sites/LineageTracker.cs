@@ -3,15 +3,20 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Prevents another site's table from being merged with the local one if the two only have their name in common. It
-/// compares their <see cref="TableLineage"/>s, which list the sharings (periods in which a site shared the table) whose
-/// rows a table has merged, and records each merge in the local one. Each sharing has an id, its base. A table counts
-/// as new while it has merged with nothing, and two tables are the same if their lineages have a sharing in common.
-/// <para>
-/// Example: sites A and B each share a new table <c>orders</c>. Both lineages are new, so the tables merge. If each had
-/// already merged with the table of a different third site, they would be unrelated, and stay apart.
-/// </para>
+/// Prevents another site's table from being merged with the local one if the two only have their name in common. A link
+/// calls <see cref="Check"/> before a table's initial copy, and <see cref="RecordMergeAsync"/> if that has passed.
 /// </summary>
+/// <remarks>
+/// A sharing is one period in which one site shares a table, and its id is called its base. A table's
+/// <see cref="TableLineage"/> lists the sharings whose rows it has merged. The table is new while that list is empty,
+/// and established afterwards. Two tables are decided as follows:
+/// <list type="bullet">
+/// <item>They have a sharing in common: they are the same table, and merge.</item>
+/// <item>One of the two sites has left the other's table: they stay apart.</item>
+/// <item>At least one is new: they merge, unless that could bring deleted rows back.</item>
+/// <item>Both are established: they are unrelated, and stay apart.</item>
+/// </list>
+/// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class LineageTracker(LocalSite local)
 {
@@ -20,12 +25,12 @@ internal sealed class LineageTracker(LocalSite local)
     /// <summary>
     /// The state in which each table was last recorded. Every page lists all tables, and unchanged ones are skipped.
     /// </summary>
-    private readonly Dictionary<string, (long Revision, AdvertisedTable Advertised)> _recorded = new(
+    private readonly Dictionary<string, (long Revision, AdvertisedTable Advertised)> _lastRecorded = new(
         StringComparer.Ordinal
     );
 
     /// <summary>Makes the next page check all tables again.</summary>
-    public void ClearCache() => _recorded.Clear();
+    public void ClearCache() => _lastRecorded.Clear();
 
     /// <summary>Decides whether another site's table may merge with the local one, before its initial copy.</summary>
     /// <param name="advertised">What the other site advertises about it.</param>
@@ -49,7 +54,7 @@ internal sealed class LineageTracker(LocalSite local)
     {
         using var rows = local.Store.Read();
 
-        // Of combines a lineage's stored text with the table's current sharing. A missing table has the default one.
+        // A lineage is built from its stored text and the table's current sharing, the default for a missing table.
         var localLineage = TableLineage.Of(
             TableLineage.Read(rows, advertised.Name).Text,
             localDefinition?.Sharing ?? default
@@ -59,7 +64,7 @@ internal sealed class LineageTracker(LocalSite local)
         // Which of the other site's sharings this site has copied; 0 for none. The record of a copy has the bases of
         // the local sharing (Here) and of the remote one (There). A copy into an earlier local sharing does not count.
         var copiedRemoteBase = copy?.Here == localLineage.Base ? copy.There : 0;
-        if (Reject(advertised, localLineage, remoteLineage, copiedRemoteBase) is { } rejection)
+        if (WhyKeptApart(advertised, localLineage, remoteLineage, copiedRemoteBase) is { } rejection)
         {
             return (rejection, IsJoining: false);
         }
@@ -76,11 +81,7 @@ internal sealed class LineageTracker(LocalSite local)
             return (ShareAdvice.OfNewcomer(advertised.Name, site.Name), IsJoining: false);
         }
 
-        // The other table is established if it has merged with any sharing besides the two that meet here.
-        var isJoining =
-            localLineage.IsNew
-            && remoteLineage.Merged.Any(sharing => sharing != localLineage.Base && sharing != remoteLineage.Base);
-        return (Rejection: null, isJoining);
+        return (Rejection: null, IsJoiningEstablishedTable(localLineage, remoteLineage));
     }
 
     /// <summary>
@@ -98,7 +99,7 @@ internal sealed class LineageTracker(LocalSite local)
     {
         var name = table.Local.Name;
         var advertised = table.Advertised;
-        if (_recorded.GetValueOrDefault(name) == (table.Local.Revision, advertised))
+        if (_lastRecorded.GetValueOrDefault(name) == (table.Local.Revision, advertised))
         {
             return table;
         }
@@ -109,39 +110,50 @@ internal sealed class LineageTracker(LocalSite local)
 
         // Check again, because the link to a third site may have changed the lineage since Check read it. The reason
         // Starting makes the link retry without reporting a fault, and Check then decides with the record of the copy.
-        if (!isFollowed && Reject(advertised, localLineage, remoteLineage, copiedRemoteBase: 0) is not null)
+        if (!isFollowed && WhyKeptApart(advertised, localLineage, remoteLineage, copiedRemoteBase: 0) is not null)
         {
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
 
-        var localDefinition = table.Local.Definition;
         var merged = localLineage.With(remoteLineage);
-        var isTableOwner = localDefinition.Sites[0] == self;
+        var isTableOwner = table.Local.Definition.Sites[0] == self;
         if (isTableOwner && localLineage.ShowsReturningSite(merged))
         {
-            // The merge adds a second sharing of some site B, so B has left the table and returned. A third site may
-            // learn of the departure only now, and remove B from its definition. A higher edition makes it adopt the
-            // owner's list of sites again, which has B.
-            var nextEdition = localDefinition with
-            {
-                Sharing = localDefinition.Sharing with { Edition = localDefinition.Sharing.Edition + 1 },
-            };
-
-            // DefineAsync returns the table as it is afterwards; null if a client has just dropped it.
-            var redefined = await local.DefineAsync(name, table.Local, nextEdition, stop);
-            table = table with { Local = redefined ?? table.Local };
+            table = await RaiseEditionAsync(table, stop);
         }
 
-        if (merged.ToText() != row.Text)
+        var hasLineageChanged = merged.ToText() != row.Text;
+        if (hasLineageChanged)
         {
-            // The transaction writes the lineage only if neither its row nor the table has changed since they were
-            // read.
+            // The write fails if the lineage's row or the table has changed since they were read.
             _ = await local.ProposeAsync(merged.ToReplace(table.Local.Requirement!.Value, row.Revision), stop);
         }
 
-        _recorded[name] = (table.Local.Revision, advertised);
+        _lastRecorded[name] = (table.Local.Revision, advertised);
         return table;
     }
+
+    /// <summary>
+    /// Raises the edition of an otherwise unchanged definition, because some site B has left the table and returned. A
+    /// third site may learn of the departure only now, and remove B from its own definition. The higher edition makes
+    /// it adopt the owner's list of sites again, which has B.
+    /// </summary>
+    private async ValueTask<LinkedTable> RaiseEditionAsync(LinkedTable table, CancellationToken stop)
+    {
+        var current = table.Local.Definition;
+        var next = current with { Sharing = current.Sharing with { Edition = current.Sharing.Edition + 1 } };
+
+        // The result is null if a client has just dropped the table.
+        var redefined = await local.DefineAsync(table.Local.Name, table.Local, next, stop);
+        return table with { Local = redefined ?? table.Local };
+    }
+
+    /// <summary>
+    /// Whether the local table is new, and the other has merged with some sharing besides the two that meet here.
+    /// </summary>
+    private static bool IsJoiningEstablishedTable(TableLineage localLineage, TableLineage remoteLineage) =>
+        localLineage.IsNew
+        && remoteLineage.Merged.Any(sharing => sharing != localLineage.Base && sharing != remoteLineage.Base);
 
     private (string? Text, long Revision) ReadLineageRow(string table)
     {
@@ -167,7 +179,7 @@ internal sealed class LineageTracker(LocalSite local)
     /// Why two tables must stay apart; null if they may merge. <c>copiedRemoteBase</c> is the other site's sharing that
     /// this site has copied; 0 for none.
     /// </summary>
-    private static string? Reject(
+    private static string? WhyKeptApart(
         AdvertisedTable advertised,
         TableLineage localLineage,
         TableLineage remoteLineage,
@@ -179,9 +191,8 @@ internal sealed class LineageTracker(LocalSite local)
             return null;
         }
 
-        // A site that has left a table stays out until the owner adds it again. That needs a higher edition, and that
-        // the other site has noticed the departure. It has not while it still follows its copy of the ended sharing. So
-        // HasLeft is told which sharing the other site has copied.
+        // This site has left the other's table, and stays out until that table's owner adds it again. The owner can't
+        // have done so while the other site still follows this site's ended sharing, which "Follows" would name.
         var copiedLocalBase = advertised.Follows;
         if (localLineage.HasLeft(remoteLineage, copiedByOther: copiedLocalBase))
         {

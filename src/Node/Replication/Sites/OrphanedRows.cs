@@ -31,7 +31,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     private const int PauseFactor = 50;
 
     /// <summary>For each proxy lease's id, the timestamp at which this leader first found orphans on it.</summary>
-    private Dictionary<long, long> _foundAt = [];
+    private Dictionary<long, long> _firstFoundAt = [];
 
     /// <summary>The timestamp at which the last search ended, and its duration.</summary>
     private (long Ended, TimeSpan Took) _lastSearch;
@@ -48,15 +48,20 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         var orphans = FindOrphans();
         _lastSearch = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(now));
         // Warn once for each lease of a site that has left.
-        var newlyFound = orphans.Count(one => !one.HasLeaseEnded && !_foundAt.ContainsKey(one.Lease));
+        var newlyFound = orphans.Count(proxy => !proxy.HasLeaseEnded && !_firstFoundAt.ContainsKey(proxy.Lease));
         if (newlyFound > 0)
         {
             LogOrphans(log, newlyFound);
         }
 
         // Keep the first time for leases that still have orphans, and forget the others.
-        _foundAt = orphans.ToDictionary(static one => one.Lease, one => _foundAt.GetValueOrDefault(one.Lease, now));
-        foreach (var due in orphans.Where(one => local.Time.GetElapsedTime(_foundAt[one.Lease]) >= one.Grace))
+        _firstFoundAt = orphans.ToDictionary(
+            static proxy => proxy.Lease,
+            proxy => _firstFoundAt.GetValueOrDefault(proxy.Lease, now)
+        );
+        foreach (
+            var due in orphans.Where(proxy => local.Time.GetElapsedTime(_firstFoundAt[proxy.Lease]) >= proxy.Grace)
+        )
         {
             await ExpireAsync(due, stop);
         }
@@ -86,7 +91,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
                 // The proxy represents a lease of this site's own client. Its rows are orphans if that lease is gone.
                 localLeases ??=
                 [
-                    .. LeaseRecord.All(rows).Select(one => ExpiryLeases.OfClientLease(self, one.Id, one.Lease)),
+                    .. LeaseRecord.All(rows).Select(entry => ExpiryLeases.OfClientLease(self, entry.Id, entry.Lease)),
                 ];
                 if (!localLeases.Contains(expiry))
                 {

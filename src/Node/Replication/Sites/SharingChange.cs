@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// store: the edition (a counter of the definition's changes), the homes (which site writes which rows) and the owner
 /// (the first of the sites, where the definition is changed). A table is shared if its <c>Sites</c> are not empty.
 /// </summary>
+/// <remarks>
+/// <see cref="ValidateAndApply"/> decides among three cases: the sharing ends, starts, or continues. The other two
+/// public methods prepare a requested definition. <see cref="InheritSharing"/> is for one that does not mention sites,
+/// and <see cref="RetainMergeRules"/> for one that ends the sharing.
+/// </remarks>
 internal static class SharingChange
 {
     /// <summary>
@@ -85,22 +90,22 @@ internal static class SharingChange
 
     /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
     /// <param name="rows">A read view.</param>
-    /// <param name="known">The current table; null for a new one.</param>
+    /// <param name="currentTable">The current table; null for a new one.</param>
     /// <param name="isForced">Whether an operator overrides the checks, as when another site is lost.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
     public static ValidationError? ValidateAndApply(
         IRowReader rows,
-        Table? known,
+        Table? currentTable,
         bool isForced,
         ref TableDefinition after
     )
     {
         var self = OwnSite.Read(rows)?.Name;
-        var before = known?.Definition;
+        var before = currentTable?.Definition;
         if (after.Sites.IsEmpty)
         {
-            return isForced ? null : ValidateUnsharing(rows, known, self);
+            return isForced ? null : ValidateUnsharing(rows, currentTable, self);
         }
 
         if (self is null || !after.Sites.Contains(self))
@@ -122,7 +127,7 @@ internal static class SharingChange
         after = after with { Homes = homes };
         return before is { Sites.IsEmpty: false }
             ? ContinueSharing(before, self, isForced, ref after)
-            : StartSharing(rows, known, self, ref after);
+            : StartSharing(rows, currentTable, self, ref after);
     }
 
     /// <summary>
@@ -136,14 +141,14 @@ internal static class SharingChange
     /// <summary>
     /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.
     /// </summary>
-    private static ValidationError? ValidateUnsharing(IRowReader rows, Table? known, string? self)
+    private static ValidationError? ValidateUnsharing(IRowReader rows, Table? currentTable, string? self)
     {
-        if (known is not { Definition: { Sites.IsEmpty: false } before })
+        if (currentTable is not { Definition: { Sites.IsEmpty: false } before })
         {
             return null;
         }
 
-        if (SharedLeases.HasRowOnClientLease(rows, known.Name))
+        if (SharedLeases.HasRowOnClientLease(rows, currentTable.Name))
         {
             return new ValidationError(
                 "sites",
@@ -170,9 +175,14 @@ internal static class SharingChange
     /// Starts a new sharing, with a new id (<c>Base</c>) that also tells the other sites whether it starts with rows.
     /// Only the owner may already have rows with sums. If two sites each had a row with the sum 10, it would become 20.
     /// </summary>
-    private static ValidationError? StartSharing(IRowReader rows, Table? known, string self, ref TableDefinition after)
+    private static ValidationError? StartSharing(
+        IRowReader rows,
+        Table? currentTable,
+        string self,
+        ref TableDefinition after
+    )
     {
-        var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
+        var hasRows = currentTable is not null && rows.SizeOf(currentTable.Name).Rows > 0;
         var sharing = new TableSharing(Edition: 1, Since: rows.Position.Revision, Base: SiteIds.NewBase(self, hasRows));
         after = after with { Sharing = sharing };
         var isOwner = after.Sites[0] == self;
@@ -194,22 +204,10 @@ internal static class SharingChange
     )
     {
         // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
-        var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-
-        // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
-        // caught up with all other sites. An operator lifts that by forcing an unchanged definition. Any other change
-        // keeps the block, even one that forces a lost site out.
-        var liftsBlock = isForced && isSame;
-        after = after with
-        {
-            Sharing = before.Sharing with
-            {
-                Edition = before.Sharing.Edition + (isSame ? 0 : 1),
-                IsHeld = before.Sharing.IsHeld && !liftsBlock,
-            },
-        };
+        var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
+        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced) };
         var isOwner = before.Sites[0] == self;
-        if (isSame || isOwner)
+        if (isUnchanged || isOwner)
         {
             return null;
         }
@@ -227,5 +225,18 @@ internal static class SharingChange
                 $"names {before.Sites[0]} first, where the table is defined: change it there, "
                     + $"and the others follow. If that site is lost for good, add force=true"
             );
+    }
+
+    /// <summary>The sharing state of a table that stays shared. A changed definition gets the next edition.</summary>
+    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced)
+    {
+        if (!isUnchanged)
+        {
+            return sharing with { Edition = sharing.Edition + 1 };
+        }
+
+        // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
+        // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
+        return isForced ? sharing with { IsHeld = false } : sharing;
     }
 }

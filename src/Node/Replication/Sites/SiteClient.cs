@@ -20,33 +20,16 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     private const int MaxRejectionLength = 64 << 10;
 
+    /// <summary>For each address, the value of <c>_failureCount</c> at its last failure.</summary>
     private readonly ConcurrentDictionary<Uri, long> _lastFailureNumber = new();
+
+    /// <summary>Each site's last list of shared tables, so that its pages need only the differences.</summary>
     private readonly TableLists _tableLists = new();
+
     private readonly SiteTokens _tokens = new(options.SiteTokens);
-    private readonly HttpClient _http = new(
-        // A simulation supplies its own network.
-        options.Network
-            ?? new SocketsHttpHandler
-            {
-                UseProxy = false,
-                AllowAutoRedirect = false,
-                ConnectTimeout = TimeSpan.FromSeconds(3),
-                // So that names are resolved and certificates are checked again.
-                PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-                SslOptions =
-                {
-                    RemoteCertificateValidationCallback = new SiteTrust(
-                        options.SiteAuthorities,
-                        options.Tls?.Authorities
-                    ).Accept,
-                    // Present this node's certificate. Only that callback is taken from the settings for loopback
-                    // calls.
-                    LocalCertificateSelectionCallback = options
-                        .Security.Certificates?.ToItself()
-                        .LocalCertificateSelectionCallback,
-                },
-            }
-    )
+
+    // A simulation supplies its own network.
+    private readonly HttpClient _http = new(options.Network ?? CreateHandler(options))
     {
         // Each request has its own time limit.
         Timeout = Timeout.InfiniteTimeSpan,
@@ -149,6 +132,28 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
+    private static SocketsHttpHandler CreateHandler(NodeOptions options) =>
+        new()
+        {
+            UseProxy = false,
+            AllowAutoRedirect = false,
+            ConnectTimeout = TimeSpan.FromSeconds(3),
+            // So that names are resolved and certificates are checked again.
+            PooledConnectionLifetime = TimeSpan.FromMinutes(5),
+            SslOptions =
+            {
+                RemoteCertificateValidationCallback = new SiteTrust(
+                    options.SiteAuthorities,
+                    options.Tls?.Authorities
+                ).Accept,
+                // Present this node's certificate, in the same way as when the node calls itself.
+                LocalCertificateSelectionCallback = options
+                    .Security.Certificates?.ToItself()
+                    .LocalCertificateSelectionCallback,
+            },
+        };
+
+    /// <summary>Explains a response that is no page to the operator, with a remedy where there is one.</summary>
     private static LinkException ToLinkException(string self, string site, HttpResponseMessage response, byte[] body)
     {
         if (response.Content.Headers.ContentType?.MediaType != "application/problem+json")

@@ -36,7 +36,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// nothing. A version that this vector covers counts as deleted if its row is missing here. So although it arrives
     /// with the first page, it is applied after the last, or old rows that are still to be repaired would be discarded.
     /// </summary>
-    private SiteChange? _forgotten;
+    private SiteChange? _forgottenTombstones;
 
     /// <summary>What it has found so far.</summary>
     public ComparedRows Findings { get; private set; } = new(round, Repaired: repaired);
@@ -67,12 +67,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     {
         if (SelectTable(tables) is not { } table)
         {
-            // All followed tables are done. The result also names the shared tables that were left out.
-            Findings = Findings with
-            {
-                Skipped = SkippedTables.Find(local, self, head, tables),
-            };
-            _ = await local.StoreRowAsync(site with { Compared = Findings with { Ended = local.Now } }, stop);
+            await StoreResultAsync(self, site, head, tables, stop);
             return true;
         }
 
@@ -86,7 +81,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         var isFirstPage = _bookmark.Length == 0;
         if (isFirstPage)
         {
-            _forgotten = IncomingChanges.ForgottenTombstonesChange(local, table, page.Head);
+            _forgottenTombstones = IncomingChanges.ForgottenTombstonesChange(local, table, page.Head);
         }
 
         if (identicalRows is { } count)
@@ -112,15 +107,28 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         return false;
     }
 
+    /// <summary>Ends the comparison. Its result also names the shared tables that were left out.</summary>
+    private async Task StoreResultAsync(
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        List<LinkedTable> compared,
+        CancellationToken stop
+    )
+    {
+        Findings = Findings with { Skipped = SkippedTables.Find(local, self, head, compared) };
+        _ = await local.StoreRowAsync(site with { Compared = Findings with { Ended = local.Now } }, stop);
+    }
+
     /// <summary>
     /// Continues with the current table if it is still followed, or starts the next; null after the last.
     /// </summary>
     private Table? SelectTable(List<LinkedTable> tables)
     {
+        // A table that was unshared and shared again meanwhile has another CopyRecord, so it starts over.
         var table =
-            // A table that was unshared and shared again meanwhile has another CopyRecord, so it starts over.
-            tables.Find(one => one.CopyRecord == _currentTable)
-            ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
+            tables.Find(candidate => candidate.CopyRecord == _currentTable)
+            ?? tables.Find(candidate => !_comparedTables.Contains(candidate.Local.Name));
         if (table is not null && table.CopyRecord != _currentTable)
         {
             _currentTable = table.CopyRecord;
@@ -157,9 +165,9 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
     private async ValueTask FinishTableAsync(SiteRow site, Table table, CancellationToken stop)
     {
-        if (_forgotten is { } forgotten)
+        if (_forgottenTombstones is { } forgotten)
         {
-            // The buffer only serves to encode this one change. Rest is what it contains.
+            // The buffer only serves to encode this one change.
             var buffer = new ChangeChunks(MaxBytes);
             buffer.Add(forgotten);
             _ = await local.ApplyAsync(site, changes: buffer.Rest, tables: [table], stop);
@@ -180,7 +188,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         {
             Format = site.Format,
         };
-        // Copy returns null if the table is no longer shared with that site.
+        // The page is null if the table is no longer shared with that site.
         if (builder.Copy(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
         {
             return null;
@@ -194,45 +202,62 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     // Merges the page's rows that this site lacks, and then checks them again to count those that are repaired.
     private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
     {
-        var chunks = new ChangeChunks(MaxBytes);
-        var lacking = new List<SharedRecord>();
-        var count = 0;
-        using (var rows = local.Store.Read())
-        {
-            // Each site drops lost versions on its own schedule, so they don't count as differences.
-            var received = IncomingChanges.ParseList(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
-            foreach (var change in received)
-            {
-                // CheckCopied parses the change, and throws if it is invalid. IsNew is true if it has something that
-                // the local row lacks.
-                var record = IncomingChanges.CheckCopied(change, table, local.Now, rows);
-                count++;
-                if (IncomingChanges.IsNew(rows, table, change.Kind, record))
-                {
-                    // Older releases sent no deadlines. So a row that lacks only its deadline is repaired too, but is
-                    // not reported as a difference.
-                    if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
-                    {
-                        lacking.Add(record);
-                    }
+        var repairs = new ChangeChunks(MaxBytes);
+        var (rowCount, differences) = CollectRepairs(table, page, repairs);
 
-                    chunks.Add(rows, change, record);
-                    chunks.EndChunkIfFull();
-                }
-            }
-        }
+        // Only chunks that have ended are applied, so end the last one.
+        repairs.EndChunk();
+        site = await repairs.ApplyFullAsync(local, site, [table], stop);
 
-        // ApplyFullAsync applies only the chunks that have ended, so end the last one.
-        chunks.EndChunk();
-        site = await chunks.ApplyFullAsync(local, site, [table], stop);
-        using var merged = local.Store.Read();
-        var stillDifferent = lacking.Count(record => IncomingChanges.IsNew(merged, table, SiteChangeKind.Row, record));
+        using var rows = local.Store.Read();
+        var stillDifferent = differences.Count(record =>
+            IncomingChanges.IsNew(rows, table, SiteChangeKind.Row, record)
+        );
         Findings = Findings with
         {
-            Rows = Findings.Rows + count,
-            Repaired = Findings.Repaired + lacking.Count - stillDifferent,
+            Rows = Findings.Rows + rowCount,
+            Repaired = Findings.Repaired + differences.Count - stillDifferent,
             Left = Findings.Left + stillDifferent,
         };
         return site;
+    }
+
+    /// <summary>Validates a page's rows, and buffers those that have something which the local row lacks.</summary>
+    /// <returns>How many rows the page has, and those of them to report as differences.</returns>
+    private (int RowCount, List<SharedRecord> Differences) CollectRepairs(
+        Table table,
+        SitePage page,
+        ChangeChunks repairs
+    )
+    {
+        var differences = new List<SharedRecord>();
+        var rowCount = 0;
+        using var rows = local.Store.Read();
+        foreach (var change in IncomingChanges.ParseList(page.Changes))
+        {
+            // Each site drops lost versions on its own schedule, so they are not compared.
+            if (change.Kind == SiteChangeKind.Lost)
+            {
+                continue;
+            }
+
+            var record = IncomingChanges.CheckCopied(change, table, local.Now, rows);
+            rowCount++;
+            if (!IncomingChanges.IsNew(rows, table, change.Kind, record))
+            {
+                continue;
+            }
+
+            // Older releases sent no deadlines. So a row that lacks only its deadline is repaired, but not reported.
+            if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
+            {
+                differences.Add(record);
+            }
+
+            repairs.Add(rows, change, record);
+            repairs.EndChunkIfFull();
+        }
+
+        return (rowCount, differences);
     }
 }

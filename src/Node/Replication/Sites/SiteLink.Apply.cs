@@ -3,9 +3,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Applies a page of the other site's change log, and decides when the link's position is stored. The position is
-/// kept twice: <c>_cursor</c>, in memory, advances with every page, and the site's row only when that is worth a log
-/// entry. The other site is told the stored position, and retains its history from there on.
+/// The part of the link (which replicates another site into this cluster, <c>local</c>) that applies a page of that
+/// site's change log, and decides when the link's position is stored. The position is kept twice: <c>_cursor</c>, in
+/// memory, advances with every page, and the site's row only when that is worth a log entry. The other site is told the
+/// stored position, and retains its history from there on.
+/// <para>
+/// The changes are buffered in chunks, each of which becomes one log entry. Every such entry rewrites the site's row,
+/// on the condition that it is unchanged. So each write returns the row with its new revision, for the next write.
+/// </para>
 /// </content>
 internal sealed partial class SiteLink
 {
@@ -37,48 +42,25 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
-        // The changes are buffered in chunks, each of which becomes one log entry. Every such entry also rewrites
-        // the site's row, and requires it to be unchanged. So each call returns the row with its new revision.
         var head = page.Head;
         var incoming = new IncomingPage(local, self, followed, deltas);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await incoming.AddAsync(page.Changes, stop);
-        while (incoming.HasPending || !body.IsAtEnd)
-        {
-            // A page can be larger than memory, so write out what is buffered before reading more.
-            site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.WrittenTables, stop);
-            await incoming.AddAsync(incoming.HasPending ? default : await body.ReadAsync(stop), stop);
-        }
+        site = await BufferRemainingChangesAsync(site, incoming, body, stop);
 
-        // Copied lists the tables whose initial copy is complete. One that is not followed has just missed this page's
-        // changes, so its entry is invalidated, and it must be copied again.
+        // A table that is not followed has just missed this page's changes, so its initial copy no longer counts.
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
-        var hasRows = incoming.WrittenTables.Count > 0;
-        // head.Moved says that the page's revisions did more than store the positions of the other site's links. Those
-        // alone don't count, or two idle sites would keep storing each other's positions forever.
+        var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
+
+        // head.Moved is false if the page's revisions only store the positions of the other site's own links.
         var hasPassedWrites = _cursor.HasPassedWrites || head.Moved;
         var isPositionDue = IsPositionDue(site, head, hasPassedWrites);
-        // A write that this site has forwarded to its row's home waits until the stored position has passed it. So a
-        // page that touches a table with homes is stored at once, even if a third site has already delivered its rows.
-        var mustStore = hasRows || incoming.MayUnblockForwardedWrite || isPositionDue;
-        if (mustStore || !copied.SequenceEqual(site.Copied))
+        var hasRows = incoming.WrittenTables.Count > 0;
+
+        // A write that this site has forwarded to its row's home waits until the stored position has passed it.
+        if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            // The full chunks go first, under the old position. Only the last entry stores the new one, so after a
-            // crash in between, the page is applied again, which is harmless.
-            site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.WrittenTables, stop);
-            site = site with
-            {
-                Position = head.Next - 1,
-                // Identifies the transaction at that position, to detect a rollback of the other site.
-                Mark = head.Last,
-                Confirmed = head.Confirmed,
-                Copied = [.. copied],
-            };
-            await (
-                hasRows
-                    ? incoming.Chunks.ApplyRestAsync(local, site, incoming.WrittenTables, stop)
-                    : local.StoreRowAsync(site, stop)
-            );
+            await StorePageAsync(site, head, incoming, copied, stop);
         }
 
         _cursor = _cursor with { Next = head.Next, HasPassedWrites = hasPassedWrites, Mark = head.Last };
@@ -86,8 +68,63 @@ internal sealed partial class SiteLink
     }
 
     /// <summary>
+    /// Reads a page to its end. It can be larger than memory, so what is buffered is written out before each read.
+    /// </summary>
+    /// <returns>The site's row with its new revision.</returns>
+    private async ValueTask<SiteRow> BufferRemainingChangesAsync(
+        SiteRow site,
+        IncomingPage incoming,
+        PageBody body,
+        CancellationToken stop
+    )
+    {
+        while (incoming.HasPending || !body.IsAtEnd)
+        {
+            site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.WrittenTables, stop);
+
+            // Pending changes were read earlier, but did not fit into the buffer. Nothing is read until they are in it.
+            var nextChanges = incoming.HasPending ? default : await body.ReadAsync(stop);
+            await incoming.AddAsync(nextChanges, stop);
+        }
+
+        return site;
+    }
+
+    /// <summary>
+    /// Applies the buffered chunks. Only the last entry stores the new position, so after a crash in between, the page
+    /// is applied again, which is harmless.
+    /// </summary>
+    private async Task StorePageAsync(
+        SiteRow site,
+        PageHead head,
+        IncomingPage incoming,
+        List<CopiedTable> copied,
+        CancellationToken stop
+    )
+    {
+        site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.WrittenTables, stop);
+        var advanced = site with
+        {
+            Position = head.Next - 1,
+            // Identifies the transaction at that position, to detect a rollback of the other site.
+            Mark = head.Last,
+            Confirmed = head.Confirmed,
+            Copied = [.. copied],
+        };
+        if (incoming.WrittenTables.Count > 0)
+        {
+            await incoming.Chunks.ApplyRestAsync(local, advanced, incoming.WrittenTables, stop);
+        }
+        else
+        {
+            _ = await local.StoreRowAsync(advanced, stop);
+        }
+    }
+
+    /// <summary>
     /// Whether to store the position although the page has no rows to apply. It is worth a log entry from time to time
-    /// if it lets one of the two sites compact its history.
+    /// if it lets one of the two sites compact its history. Revisions that only store positions are no reason, or two
+    /// idle sites would keep storing each other's positions forever.
     /// </summary>
     private bool IsPositionDue(SiteRow site, PageHead head, bool hasPassedWrites)
     {

@@ -1,10 +1,13 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Schedules the comparisons of both sites' rows, one step between two pages of changes. Each comparison has a number,
-/// its round. When site A starts round 5, B sees that number in the next page head from A, and runs round 5 in the
-/// other direction. The local row about the other site has the last round that this site has started (<c>Round</c>),
-/// and the result of the last one that it has finished (<c>Compared</c>).
+/// The part of the link (which replicates the site <c>name</c> into this cluster, <c>local</c>) that schedules the
+/// comparisons of both sites' rows, one step between two pages of changes. <c>State</c> is the link's status.
+/// <para>
+/// Each comparison has a number, its round. When site A starts round 5, B sees that number in the next page head from
+/// A, and runs round 5 in the other direction. <c>site</c>, the local row about the other site, has the last round that
+/// this site has started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>).
+/// </para>
 /// </content>
 internal sealed partial class SiteLink
 {
@@ -35,28 +38,44 @@ internal sealed partial class SiteLink
             return;
         }
 
-        // A step reads the other site's rows as of site.Position, and stores that position with its repairs. The stored
-        // position may lag, because it is not written for every page. So advance it to the end of this page, but never
-        // move it back. Mark identifies the transaction at the position, and must change with it.
+        // What follows stores the row with the position at this page's end, and must never move the position back.
         var pageEnd = head.Next - 1;
         if (pageEnd < site.Position)
         {
             return;
         }
 
-        site = site with { Position = pageEnd, Mark = head.Last };
-
+        // The comparison reads the other site's rows as of this position. Mark identifies the transaction at it.
+        var siteAtPageEnd = site with
+        {
+            Position = pageEnd,
+            Mark = head.Last,
+        };
         var isNewRound = round > site.Round;
         if (isNewRound)
         {
-            // Store the round first. The heads of this site's pages then carry it, so the other site compares too.
-            _ = await local.StoreRowAsync(site with { Round = round }, stop);
-
-            // The first step follows the next page. A link that is caught up would long-poll for that page.
-            _isCaughtUp = false;
+            await AnnounceRoundAsync(siteAtPageEnd, round, stop);
             return;
         }
 
+        var comparison = ContinueOrCreateComparison(round, head);
+        if (IsLinkReadyFor(comparison, siteAtPageEnd, head) && !IsComparisonPausing())
+        {
+            await StepComparisonAsync(comparison, self, siteAtPageEnd, head, followed, stop);
+        }
+    }
+
+    /// <summary>Stores a new round. The heads of this site's pages then carry it, so the other compares too.</summary>
+    private async Task AnnounceRoundAsync(SiteRow site, long round, CancellationToken stop)
+    {
+        _ = await local.StoreRowAsync(site with { Round = round }, stop);
+
+        // The first step follows the next page. A link that is caught up would long-poll for that page.
+        _isCaughtUp = false;
+    }
+
+    private SiteComparison ContinueOrCreateComparison(long round, PageHead head)
+    {
         if (_comparison is null || _comparison.Findings.Round != round)
         {
             // A comparison that a newer round interrupts passes on its count of repaired rows.
@@ -64,16 +83,28 @@ internal sealed partial class SiteLink
             _comparison = new SiteComparison(local, round, repaired, startRevision: head.Revision);
         }
 
-        // The comparison must cover all that the other site had when it started. So it waits while a table awaits its
-        // initial copy (Copying, in the link's status), and until the position has reached startRevision (IsReady).
-        var isLinkBehind = State.Copying is not null || !_comparison.IsReady(site, head);
-        if (isLinkBehind || IsComparisonPausing())
-        {
-            return;
-        }
+        return _comparison;
+    }
 
+    /// <summary>
+    /// A comparison must cover all that the other site had when it started. So it waits while a table awaits its
+    /// initial copy, and until the link has applied the other site's changes up to that start.
+    /// </summary>
+    private bool IsLinkReadyFor(SiteComparison comparison, SiteRow site, PageHead head) =>
+        State.Copying is null && comparison.IsReady(site, head);
+
+    /// <summary>Compares one page of rows, and publishes what was found so far.</summary>
+    private async Task StepComparisonAsync(
+        SiteComparison comparison,
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        List<LinkedTable> followed,
+        CancellationToken stop
+    )
+    {
         var started = local.Time.GetTimestamp();
-        var hasEnded = await _comparison.StepAsync(
+        var hasEnded = await comparison.StepAsync(
             self,
             site,
             head,
@@ -84,7 +115,7 @@ internal sealed partial class SiteLink
         _lastComparisonStep = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded)
         {
-            LogFindings(_comparison.Findings);
+            LogFindings(comparison.Findings);
             _comparison = null;
         }
 

@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Decides when, and at which revision of the other site, tables get their initial copy. Once that is complete, a table
-/// is followed: the link applies its changes. All revisions in this file are those of the other site.
+/// The part of the link (which replicates another site into this cluster, <c>local</c>) that decides when, and at which
+/// revision, tables get their initial copy. Once that is complete, a table is followed: the link applies its changes.
+/// All revisions in this file are those of the other site. <c>State</c> is the link's status for operators.
 /// <para>
 /// Example: the link follows <c>orders</c> up to revision 100, and <c>items</c> was shared at revision 120. The link
 /// first applies the next page, which ends at 130. It then copies <c>items</c> as of 130, and follows both from 131 on.
@@ -40,7 +41,7 @@ internal sealed partial class SiteLink
     /// <param name="self">This site.</param>
     /// <param name="site">The local row about the other site.</param>
     /// <param name="tables">The tables to copy.</param>
-    /// <param name="revision">The revision to copy at; null for any.</param>
+    /// <param name="revision">The revision that the followed tables are at; null if none is followed.</param>
     /// <param name="head">The head of the other site's latest page, with its newest revision.</param>
     /// <param name="problem">Why some other table can't be replicated; null for none.</param>
     /// <param name="stop">Cancels the copy.</param>
@@ -54,24 +55,19 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
-        if (FindResumableTransfer(site, tables, revision) is not { } transfer)
-        {
-            // When a sharing starts, the other site copies this site's rows too, each with the deadline that the log
-            // has for it. Keep-alives from before the sharing are only in this leader's memory. So write them to the
-            // log now, or the other site would expire those rows too early.
-            await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
-            transfer = CreateTransfer(site, tables, revision ?? head.Revision);
-            _transfer = transfer;
-        }
-
+        var transfer =
+            FindResumableTransfer(site, tables, revision)
+            ?? await StartTransferAsync(site, tables, revision ?? head.Revision, stop);
+        _transfer = transfer;
         var requests = 0;
         await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
 
-        // The copy has failed if the other site has compacted its revision. If any revision will do (null), the next
-        // step just copies at a newer one. Otherwise the followed tables are at the compacted revision too, so
-        // RestartAsync makes the link copy all tables again. It gets the site's row as the copy has left it.
-        if (transfer.IsRevisionCompacted && revision is not null)
+        // The copy fails if the other site compacts its revision. If any revision will do, the next step just copies at
+        // a newer one. But followed tables are at the compacted revision too, so then all tables are copied again.
+        var hasFollowedTables = revision is not null;
+        if (transfer.IsRevisionCompacted && hasFollowedTables)
         {
+            // The copy has rewritten the site's row, so it is read again.
             await RestartAsync(ReadSites().Site, head, stop);
         }
 
@@ -79,11 +75,7 @@ internal sealed partial class SiteLink
 
         Task<SitePage> GetCopyPageAsync(string query)
         {
-            // State is the link's status for operators.
-            State = State with
-            {
-                Copying = transfer.Table,
-            };
+            State = State with { Copying = transfer.Table };
 
             // The transfer requests page 2 while it applies page 1. So only request 3 proves that a page was applied.
             var hasAppliedPage = ++requests >= 3;
@@ -116,8 +108,17 @@ internal sealed partial class SiteLink
         return revision is null || revision == interrupted.Revision ? interrupted : null;
     }
 
-    private TableTransfer CreateTransfer(SiteRow site, List<LinkedTable> tables, long revision)
+    private async Task<TableTransfer> StartTransferAsync(
+        SiteRow site,
+        List<LinkedTable> tables,
+        long revision,
+        CancellationToken stop
+    )
     {
+        // The other site copies this site's rows too, and expires each at the deadline that the log has for it. So the
+        // keep-alives that are only in this leader's memory must be written to the log now.
+        await EarlyExpiries.RenewKeptAliveAsync(local, tables, stop);
+
         // The links to all other sites of a table may copy it at once. So with four sites, each of the three links gets
         // a third of the memory budget.
         var otherSites = Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1);

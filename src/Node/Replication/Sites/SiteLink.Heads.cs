@@ -1,12 +1,13 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Reacts to what a page's head reveals about the two sites, before any of its changes is applied. A site takes a new
-/// id when it is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id,
-/// so the links at the other sites then start over.
+/// The part of the link (which replicates the site <c>name</c> into this cluster) that reacts to what a page's head
+/// reveals, before any of the page's changes is applied. A site takes a new id when it is restored, or notices that it
+/// was rolled back. Its old revision numbers mean nothing under the new id, so the links to it then start over.
 /// <para>
 /// This site appears as <c>self</c> (its stored identity) and <c>local</c> (its store, and the means to write to it).
 /// The other site appears as <c>storedOther</c> (what is stored about it here) and <c>head.Site</c> (what it reports).
+/// <c>_cursor</c> is the link's position in memory, which may be ahead of the one in <c>storedOther</c>.
 /// </para>
 /// </content>
 internal sealed partial class SiteLink
@@ -24,61 +25,79 @@ internal sealed partial class SiteLink
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
     private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
-        // If the other site has confirmed a transaction that this site no longer has, this site was rolled back.
-        // RecoverAsync then gives it a new id, and returns true.
+        // 1. This site was rolled back: the other has confirmed a transaction that no longer exists here.
         if (await _localRollback.RecoverAsync(self, head, stop))
         {
             LogSetBack(log, name);
             return true;
         }
 
+        // 2. The other site was rolled back so far that it uses one of its former ids.
         ThrowIfIdIsRetired(storedOther, head);
-        // _cursor is the link's position in memory. Its Mark and head.Before both give the time of the other site's
-        // last transaction before this page. If they differ, that site was rolled back and has reused the revision.
-        // The last branch rejects such a page. It is last because a site that already has a new id needs a restart of
-        // the link instead.
-        var hasOtherHistory = HistoryMark.Differ(_cursor.Mark, head.Before);
-        // Departures stops following the tables that the head no longer lists, and returns true if it did. That is
-        // skipped for a site that was rolled back, because it may have lost a table instead of leaving it.
-        if (!hasOtherHistory && await new Departures(local).HandleAsync(self, storedOther, head, stop))
+
+        // 3. The other site no longer lists a table. If it was rolled back, it may have lost the table, not left it.
+        var hasReusedRevision = HasReusedRevision(head);
+        if (!hasReusedRevision && await new Departures(local).HandleAsync(self, storedOther, head, stop))
         {
             return true;
         }
 
-        // The other site has a new id, or has compacted the revisions that the link requested.
+        // 4. The link's position is useless: the other site has a new id, or has compacted the requested revisions.
         if (head.Site.Id != storedOther.Id || head.Next == PageHead.Compacted)
         {
             await RestartAsync(storedOther, head, stop);
             return true;
         }
 
-        // Format is the newest page format that a site accepts. It changes with an upgrade. This branch and the next
-        // apply no changes and keep the link's position, so they may run before a rollback is rejected.
+        // 5. The other site was upgraded, and accepts another page format.
         if (head.Site.Format != storedOther.Format)
         {
             _ = await StoreRemoteFormatAsync(self, storedOther, head, stop);
             return true;
         }
 
+        // 6. This site was upgraded, and can use newer merge rules.
         if (ShouldAdoptNewerRules(self, storedOther, head))
         {
             await local.AdoptRulesAsync(rules: self.Format, stop);
             return true;
         }
 
-        var lastRevisionRead = _cursor.Next - 1;
-        if (head.Revision < lastRevisionRead || hasOtherHistory)
+        // 7. The other site was rolled back, and still has its id. With a new id, case 4 has restarted the link.
+        var hasLostRevisions = head.Revision < LastAppliedRevision;
+        if (hasLostRevisions || hasReusedRevision)
         {
-            // The other site was rolled back, and has not noticed. Clearing the cursor makes the retry start at the
-            // stored position, which may be older than the cursor. There are two cases:
-            // - The other site's history still includes the stored position. The link then continues from there.
-            // - The rollback went further back. This site's pages confirm the stored position to the other site, which
-            //   so learns that it has lost revisions, and takes a new id.
-            _cursor = default;
-            throw LostRevisionError(lastRevisionRead);
+            RewindCursorAndThrow();
         }
 
         return false;
+    }
+
+    /// <summary>
+    /// Whether the other site's last transaction before this page has another time than when the link read it. That
+    /// site was then rolled back, and has written the same revision again.
+    /// </summary>
+    private bool HasReusedRevision(PageHead head) => HistoryMark.Differ(_cursor.Mark, head.Before);
+
+    /// <summary>
+    /// Rejects the page of a site that was rolled back, and makes the retry start at the stored position.
+    /// </summary>
+    /// <remarks>
+    /// Example: the cursor is at revision 100, and the stored position at 80. If the other site went back to 90, the
+    /// link simply continues from 80. If it went back to 70, it sees that this site confirms 80, which it does not
+    /// have. So it notices its rollback, and takes a new id.
+    /// </remarks>
+    /// <exception cref="LinkException">Always.</exception>
+    private void RewindCursorAndThrow()
+    {
+        var lostRevision = LastAppliedRevision;
+        _cursor = default;
+        throw new LinkException(
+            LinkReason.OtherSite,
+            $"it has lost its revision {lostRevision}: its folders were rolled back. "
+                + "It gets a new id when it contacts this site. "
+                + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
+        );
     }
 
     /// <summary>Stalls the link while the other site responds under an id that it had already replaced.</summary>
@@ -99,14 +118,6 @@ internal sealed partial class SiteLink
     /// waiting for it would not help. Such a release is recognized by not sending <c>IsIdRetired</c> itself.
     /// </summary>
     private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
-
-    private static LinkException LostRevisionError(long revision) =>
-        new(
-            LinkReason.OtherSite,
-            $"it has lost its revision {revision}: its folders were rolled back. "
-                + "It gets a new id when it contacts this site. "
-                + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
-        );
 
     /// <summary>
     /// Whether this site has been upgraded, and should now switch to newer merge rules. Page format 2 allows version 2

@@ -37,20 +37,24 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(100);
 
     private readonly DefinitionSync _definitions = new(local);
+
+    /// <summary>Which revision of the other site the link requests next.</summary>
     private Cursor _cursor;
 
     /// <summary>
     /// Whether the last step found nothing left to do, so that the next request may wait for changes.
+    /// <see cref="UpdateState"/> sets it once a page has reached the other site's newest revision, and no copy is due.
     /// </summary>
     private bool _isCaughtUp;
 
     private int _failuresInRow;
 
     /// <summary>
-    /// The other site's id and the <c>Next</c> of the last page with deltas that was not applied. Up to there, the link
-    /// requests whole rows, which need no base.
+    /// A page may have a delta in place of a whole row: the difference from an earlier record of that row, its base.
+    /// After such a page has failed, the link requests whole rows until it has reached this revision of the other site.
+    /// The id is kept too, because a restored site has a new one, and reuses its revisions.
     /// </summary>
-    private (ulong Id, long Next) _failedDeltas;
+    private (ulong SiteId, long Revision) _wholeRowsUntil;
 
     /// <summary>Whether a comparison of both sites' rows is running. It makes one step after each page.</summary>
     private bool IsComparing => _comparison is not null;
@@ -68,7 +72,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             }
             catch (MissingBaseException)
             {
-                // That is no fault. The next step requests the page again, with whole rows.
+                // A delta's base is not here. That is no fault: the next step requests the page with whole rows.
             }
             catch (StorageException failed)
             {
@@ -92,36 +96,30 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task StepAsync(CancellationToken stop)
     {
         var (self, site) = ReadSites();
-        // A restored cluster may be a test copy that must not touch the live sites. So its links are suspended until an
-        // operator resumes them. The reason Here says that the cause is in this cluster.
-        if (site.IsSuspended)
-        {
-            throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
-        }
-
+        ThrowIfSuspended(self, site);
         ResetCursorIfRowChanged(site);
+
+        // 1. Fetch the head and the first changes. A page can be larger than memory, so "body" streams the rest.
         var query = QueryOfNextPage();
-        // A page can be larger than memory. So "page" gets the head and the first changes, and "body" streams the rest.
         using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
         var deltas = AcceptsDeltas(self, site) ? new DeltaExpander() : null;
         var page = await GetPageAsync(self, site, query, acceptsDeltas: deltas is not null, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
-        // True means that the head has led to a write here, as after a restore or a rollback. The page was requested
-        // under the old state, so it is discarded.
-        if (await HandleHeadAsync(self, site, head, stop))
+
+        // 2. React if the head shows a restore, a rollback or an upgrade. The page then belongs to an outdated state.
+        var hasChangedState = await HandleHeadAsync(self, site, head, stop);
+        if (hasChangedState)
         {
             return;
         }
 
-        // Adopt the other site's definitions. "tables" are those that can be replicated, and "problem" says why another
-        // one can't; null if all can.
-        var (tables, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
-        // A table is followed once its initial copy is complete. The other tables are copied first, as of the
-        // revision that the followed ones have reached, so that no transaction is applied to only some of its tables.
-        var completeCopies = site.Copied.ToHashSet();
-        var followed = tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
-        if (FindTablesToCopy(tables, followed) is { Count: > 0 } tablesToCopy)
+        // 3. Adopt the other site's table definitions. "problem" says why some table can't be replicated, or is null.
+        var (replicable, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
+
+        // 4. A table needs its initial copy before the link can follow it, that is, apply its changes.
+        var followed = WithCompleteCopy(replicable, site);
+        if (FindTablesToCopy(replicable, followed) is { Count: > 0 } tablesToCopy)
         {
             await CopyAsync(self, site, tablesToCopy, RevisionToCopyAt(followed), head, problem, stop);
             return;
@@ -134,6 +132,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 ? new SitePage(head with { Next = head.Revision + 1 }, default)
                 : page;
 #endif
+        // 5. Apply the page's changes.
         int transactionCount;
         try
         {
@@ -141,27 +140,60 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
         catch when (deltas is { HasSeenDelta: true })
         {
-            // Whatever has failed, deltas must never be what stalls the link.
-            _failedDeltas = (site.Id, Math.Max(head.Next, _cursor.Next + 1));
+            // The deltas may be the cause, so the retry requests this page with whole rows.
+            _wholeRowsUntil = (site.Id, Math.Max(head.Next, _cursor.Next + 1));
             throw;
         }
 
-        // A change of homes is adopted only once the link has passed it, so a new home has all writes of the old one.
-        // Advertised.Revision is the other site's revision at which it last changed the table's definition.
+        await AdoptMovedHomesAsync(self, head, followed, stop);
+
+        // 6. Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
+        ReportFault(problem);
+        UpdateState(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
+
+        // 7. Advance a comparison, if one is due.
+        await CompareAsync(head, followed, stop);
+
+        var writesKeepComing = transactionCount > 1;
+        if (_isCaughtUp && writesKeepComing)
+        {
+            await Task.Delay(_batchDelay, local.Time, stop);
+        }
+    }
+
+    /// <summary>
+    /// A restored cluster may be a test copy that must not touch the live sites. So its links are suspended until an
+    /// operator resumes them. The reason <c>Here</c> says that the cause is in this cluster.
+    /// </summary>
+    private static void ThrowIfSuspended(OwnSite self, SiteRow site)
+    {
+        if (site.IsSuspended)
+        {
+            throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
+        }
+    }
+
+    /// <summary>The tables whose initial copy the site's row records as complete.</summary>
+    private static List<LinkedTable> WithCompleteCopy(List<LinkedTable> tables, SiteRow site)
+    {
+        var completeCopies = site.Copied.ToHashSet();
+        return tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
+    }
+
+    /// <summary>
+    /// Adopts the homes in the other site's definitions, but only once the link has applied the revision that wrote the
+    /// definition. So if a row's home moves to this site, all writes of the former home are here first.
+    /// </summary>
+    private async Task AdoptMovedHomesAsync(
+        OwnSite self,
+        PageHead head,
+        List<LinkedTable> followed,
+        CancellationToken stop
+    )
+    {
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
             await _definitions.AdoptHomesAsync(table, self.Name, name, stop);
-        }
-
-        // The page was applied, so any earlier fault has ended. This replaces it by the problem, or clears it if null.
-        ReportFault(problem);
-        // This also sets _isCaughtUp, if the page has reached the other site's newest revision and no copy is due.
-        UpdateState(head, followed, tableToCopy: tables.Except(followed).FirstOrDefault()?.Local.Name);
-        await CompareAsync(head, followed, stop);
-        // Several transactions in one page mean that writes keep coming.
-        if (_isCaughtUp && transactionCount > 1)
-        {
-            await Task.Delay(_batchDelay, local.Time, stop);
         }
     }
 
@@ -182,8 +214,12 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
     }
 
-    private bool AcceptsDeltas(OwnSite self, SiteRow site) =>
-        self.Format >= PageFormats.Third && (site.Id != _failedDeltas.Id || _cursor.Next >= _failedDeltas.Next);
+    /// <summary>Deltas need the third page format, and are not requested again for a page that has failed.</summary>
+    private bool AcceptsDeltas(OwnSite self, SiteRow site)
+    {
+        var isRetryingFailedPage = site.Id == _wholeRowsUntil.SiteId && _cursor.Next < _wholeRowsUntil.Revision;
+        return self.Format >= PageFormats.Third && !isRetryingFailedPage;
+    }
 
     private string QueryOfNextPage()
     {

@@ -1,22 +1,18 @@
-using System.Text;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Reads a page from the change log. The requesting site gets every transaction on the tables that both share, in this
-/// cluster's order, including those that came from third sites. So each transaction arrives after everything that its
-/// writer had seen, whichever link delivers it first.
+/// The part of the page builder that reads a page from the change log, transaction by transaction. The requesting site
+/// ("the site") gets every transaction on the tables that both share, in this cluster's order, including those that
+/// came from third sites. So each transaction arrives after everything that its writer had seen, whichever link
+/// delivers it first.
 /// <para>
-/// What is sent are the writes to two system tables: the rows' records in <c>$versions</c>, and the lost versions in
-/// <c>$conflicts</c>. A key of either is the shared table's name, a zero byte, and then the row's key.
-/// </para>
-/// <para>
-/// <c>_rows</c> is the read view, <c>_head</c> the page's head as of that view, and <c>_changes</c> the buffer to which
-/// <c>Add</c> appends. SitePageBuilder.cs declares them, and the limits of a page.
+/// <c>_rows</c> is the read view, <c>_head</c> the page's head as of that view, and <c>_changes</c> the buffer of the
+/// page's changes. <c>ExpandedLength</c> is that buffer's length with whole rows in place of deltas. The methods
+/// <c>AddIfSharedWrite</c> and <c>AddIfDropsLostVersion</c> append the iterator's current change to the buffer, if the
+/// site needs it.
 /// </para>
 /// </content>
 internal sealed partial class SitePageBuilder
@@ -54,12 +50,6 @@ internal sealed partial class SitePageBuilder
     /// <summary>Records that are read but left out count too, so that the site gets its page in time.</summary>
     private bool IsLogPageFull =>
         _changeCount >= MaxChanges || ExpandedLength >= MaxBytes || _bytesRead >= MaxReadBytes;
-
-    /// <summary>
-    /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
-    /// One that accepts only the first page format, as older releases do, gets neither.
-    /// </summary>
-    private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
 
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
     public SitePage ReadLog(long from)
@@ -103,6 +93,7 @@ internal sealed partial class SitePageBuilder
         var resumeAt = _resumeAt;
         while (resumeAt is { } from)
         {
+            // Each chunk starts with an empty buffer, in which deltas have saved nothing yet.
             _changes.ResetWrittenCount();
             _savedBytes = 0;
             using (_rows = store.Read())
@@ -163,6 +154,7 @@ internal sealed partial class SitePageBuilder
         };
     }
 
+    /// <summary>Sends the current change if this pass is for it. The first pass also notes what it has met.</summary>
     private void VisitChange(IChangeIterator iterator, ref Progress progress)
     {
         if (progress.IsSecondPass)
@@ -171,131 +163,13 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
+        // $sites has the links' positions, $tables the definitions, and $versions the records of shared rows.
         _hasOtherThanPositions |= !iterator.Table.SequenceEqual("$sites"u8);
         SawDefinitionChange |= iterator.Table.SequenceEqual("$tables"u8);
         progress.WritesRecords |= iterator.Table.SequenceEqual("$versions"u8);
         progress.DropsLostVersion |= DropsLostVersion(iterator);
         AddIfSharedWrite(iterator);
     }
-
-    /// <summary>
-    /// Adds the current change if it writes a record or a lost version of a table that the site shares.
-    /// </summary>
-    private void AddIfSharedWrite(IChangeIterator iterator)
-    {
-        var isRecord = iterator.Table.SequenceEqual("$versions"u8);
-        var isConflict = iterator.Table.SequenceEqual("$conflicts"u8);
-        // Removals from these tables are skipped. A client's delete is still sent, because it writes a record with a
-        // tombstone.
-        if (!(isRecord || isConflict) || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
-        {
-            return;
-        }
-
-        // The key without a row's key holds the table's vector of forgotten tombstones, which only a copy sends.
-        var hasNoRowKey = iterator.Key.IndexOf((byte)0) == iterator.Key.Length - 1;
-        if (hasNoRowKey || SharedTableOf(iterator.Key) is not { } table)
-        {
-            return;
-        }
-
-        // Since is the last revision before the table was shared. The initial copy brings the rows up to there.
-        var isBeforeSharing = iterator.Revision <= table.Definition.Sharing.Since;
-        if (isBeforeSharing || iterator.ReadAfter() is not { } written)
-        {
-            return;
-        }
-
-        _bytesRead += written.Value.Length;
-        if (isRecord)
-        {
-            AddRecord(table, written.Value, iterator);
-        }
-        else
-        {
-            AddLostVersion(table, written.Value);
-        }
-    }
-
-    private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
-    {
-        // Don't send a record back to the site from which it came. The sender is 0 if it came from none.
-        var sender = SharedRecord.SenderOf(stored.Span);
-        if (sender != 0 && sender == _requesterId)
-        {
-            return;
-        }
-
-        // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
-        // which is then taken from the row's lease. The site needs both.
-        var record = SharedRecord.Read(stored);
-        var revision = iterator.Revision;
-        var row = _rows.Get(table.Name, record.Key.Span, revision);
-        // The site usually has the previous record: it has either received it over this link, or sent it.
-        var mayBeDelta =
-            SendsDeltas && record.Versions.Merged is { IsBranched: true } && stored.Length >= RecordDelta.MinBaseLength;
-        var previous = mayBeDelta ? iterator.ReadBefore() : null;
-        Add(SiteChangeKind.Row, table, WithExpiryFromLease(record.WithValue(row?.Value), row, revision), previous);
-        if (AcceptsLostVersionUpdates)
-        {
-            // Agreed lists the versions that were dropped because a concurrent, later one has the same value, which is
-            // no conflict. The site may have got the writes in another order, and stored such a version as lost. So
-            // tell it to drop each of them.
-            foreach (var agreed in record.Agreed)
-            {
-                AddDropOfLostVersion(table, record.Key, agreed);
-            }
-        }
-    }
-
-    private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
-    {
-        // The kind decides whether the requesting site stores this lost version:
-        // - Lost is skipped if the row there has already replaced the version, so that a dropped one does not return.
-        // - CopiedLost is stored without that check.
-        // CopiedLost is for a version that this site got in a table copy from a third site. A copy has the rows before
-        // the lost versions, and this page forwards them in that order. So the row would arrive first, and the check
-        // would skip a version that the requesting site has never had.
-        // Sender is the site from which the copy came, or 0 if the version came in no copy. It is not forwarded.
-        var lost = ConflictRecord.Read(stored);
-        var isCopiedFromThirdSite = lost.Sender != 0 && lost.Sender != _requesterId;
-        var kind = isCopiedFromThirdSite && AcceptsLostVersionUpdates ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
-        Add(kind, table, lost with { Sender = 0 });
-    }
-
-    /// <summary>If the current change drops a lost version of a shared table, tells the site to drop it too.</summary>
-    private void AddIfDropsLostVersion(IChangeIterator iterator)
-    {
-        if (
-            DropsLostVersion(iterator)
-            && SharedTableOf(iterator.Key) is { } table
-            && iterator.ReadBefore() is { } dropped
-        )
-        {
-            var lost = ConflictRecord.Read(dropped.Value);
-            AddDropOfLostVersion(table, lost.Key, lost.Versions.Newest!.Stamp);
-        }
-    }
-
-    /// <summary>
-    /// Adds a change of the kind <c>Replaced</c>, which tells the site to drop the lost version with this stamp. A
-    /// change always carries a record, so the stamp is wrapped in an otherwise empty one.
-    /// </summary>
-    private void AddDropOfLostVersion(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
-    {
-        var version = new RowVersion(stamp, IsDelete: true, Content: default);
-        Add(SiteChangeKind.Replaced, table, new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [version])));
-    }
-
-    /// <summary>The table that a key of the two system tables names; null if the site does not share it.</summary>
-    private Table? SharedTableOf(ReadOnlySpan<byte> key) =>
-        _tables.GetValueOrDefault(Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]));
-
-    /// <summary>Whether a change drops a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
-    private static bool DropsLostVersion(IChangeIterator iterator) =>
-        iterator.Kind == ChangeOperation.Delete
-        && iterator.Table.SequenceEqual("$conflicts"u8)
-        && SharedRows.IsLostVersionKey(iterator.Key);
 
     /// <summary>How far <see cref="AddTransaction"/> has got with a transaction.</summary>
     /// <param name="Position">Where the previous chunk ended; the default in the first chunk.</param>

@@ -11,9 +11,11 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Builds one page for a site that has requested it. This file builds the head and encodes records. The changes come
-/// from one of two sources: <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and
-/// <c>SitePageBuilder.Copy.cs</c> reads a table at one revision, for an initial copy or a comparison.
+/// Builds one page, the response to another site's link: a head with this site's state, and a list of changes. This
+/// file builds the head, and appends records in the format that the requesting site accepts. The records come from one
+/// of two sources. <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and
+/// <c>SitePageBuilder.Changes.cs</c> selects what to send of it. <c>SitePageBuilder.Copy.cs</c> reads a table at one
+/// revision, for an initial copy or a comparison.
 /// </summary>
 internal sealed partial class SitePageBuilder
 {
@@ -59,13 +61,16 @@ internal sealed partial class SitePageBuilder
     {
         _rows = rows;
         _requesterId = requesterId;
-        var byIsSharedWithRequester = SharedTables(rows, definitions)
-            .ToLookup(table => table.Definition.Sites.Contains(site.Name));
-        _tables = byIsSharedWithRequester[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        // If the requesting site has a new id, it was restored, and the stored position refers to its old history.
-        // So the head confirms none of its revisions, and reports no table as copied.
-        site = site.Id == requesterId ? site : site with { Position = 0, Copied = [], Mark = null };
-        _head = BuildHead(self, site, byIsSharedWithRequester[false], clock);
+        var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
+        var sharedWithRequester = shared[true];
+        var sharedWithOthersOnly = shared[false];
+        _tables = sharedWithRequester.ToDictionary(static table => table.Name, StringComparer.Ordinal);
+
+        // A requesting site with a new id was restored, and the stored position refers to its old history. So the head
+        // confirms none of its revisions, and reports no table as copied.
+        var hasNewId = site.Id != requesterId;
+        var progress = hasNewId ? site with { Position = 0, Copied = [], Mark = null } : site;
+        _head = BuildHead(self, progress, sharedWithOthersOnly, clock);
     }
 
     /// <summary>

@@ -76,7 +76,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             throw new LinkException(LinkReason.Starting, "this site has taken a new id meanwhile");
         }
 
-        // OwnSite.For generates a new id only if the stored cluster id differs from the current one, as after a
+        // A new id is generated below only if the stored cluster id differs from the current one, as after a
         // restore. Inverting the stored one's bits makes it differ. SetBackTime raises the warning for operators.
         var asIfRestored = current with
         {
@@ -84,7 +84,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             SetBackTime = local.Now,
         };
 
-        // ToReplace builds a transaction that writes the site's row, unless that has changed since it was read.
+        // The transaction writes the site's row, unless that has changed since it was read.
         return OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored).ToReplace(rows);
     }
 

@@ -74,17 +74,16 @@ internal sealed partial class SiteService
             return null;
         }
 
-        // For generates the new id. ToReplace makes a transaction that stores it, unless the row has changed meanwhile.
+        // Generate the new id, and store it unless the row has changed meanwhile.
         var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self));
         var identityUpdate = identity.ToReplace(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
         // suspends its links to all other sites, until an operator resumes them.
         var isRestored = self is not null;
-        var suspensions = SiteRow
-            .ReadAll(rows)
-            .Others.Where(_ => isRestored)
-            .Select(static site => (site with { IsSuspended = true }).ToPut());
+        var otherSites = SiteRow.ReadAll(rows).Others;
+        var sitesToSuspend = isRestored ? otherSites : [];
+        var suspensions = sitesToSuspend.Select(static site => (site with { IsSuspended = true }).ToPut());
         return identityUpdate with { Then = [.. identityUpdate.Then, .. suspensions] };
     }
 

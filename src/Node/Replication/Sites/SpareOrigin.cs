@@ -15,6 +15,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// the row again. Under the same origin, B would take the new write as the successor of the first, and drop the first.
 /// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
 /// </para>
+/// <para>
+/// The leader calls <see cref="AcquireAsync"/> and <see cref="ReleaseAsync"/> at each poll. On every node, writes of
+/// shared rows wait until <see cref="IsSafe"/> is true.
+/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class SpareOrigin(LocalSite local)
@@ -25,14 +29,14 @@ internal sealed class SpareOrigin(LocalSite local)
     /// </summary>
     private const int MaximumSpares = 63;
 
-    private readonly TaskCompletionSource _safe = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _decided = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The cluster's clock and the applied revision when this node started.
     private readonly long _startTime = local.Now;
     private readonly long _startRevision = local.Store.Applied.Revision;
 
     /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
-    public Task Decided => _safe.Task;
+    public Task Decided => _decided.Task;
 
     /// <summary>
     /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
@@ -55,7 +59,7 @@ internal sealed class SpareOrigin(LocalSite local)
         var isLeader = local.Consensus.LedTerm != 0;
         if (!isLeader && HasClusterContinued(rows))
         {
-            _ = _safe.TrySetResult();
+            _ = _decided.TrySetResult();
             return true;
         }
 
@@ -83,7 +87,7 @@ internal sealed class SpareOrigin(LocalSite local)
             }
         }
 
-        _ = _safe.TrySetResult();
+        _ = _decided.TrySetResult();
     }
 
     /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
@@ -108,7 +112,7 @@ internal sealed class SpareOrigin(LocalSite local)
                 return;
             }
 
-            // ToReplace builds a transaction that writes the row, unless it has changed since it was read.
+            // The transaction writes the row, unless it has changed since it was read.
             release = (self with { Origin = null }).ToReplace(rows);
         }
 

@@ -31,56 +31,74 @@ internal sealed class TableAdmission(LocalSite local)
         // Follows is the id of the local sharing that the other site has copied; 0 for none. If it is the current one
         // (Base), the two tables are joined already, and blocking would come too late.
         var isAlreadyCopied = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.LocalLineage.Base;
-        return isAlreadyCopied ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
+        if (isAlreadyCopied)
+        {
+            return null;
+        }
+
+        // A site that has no shared table of this name only copies the other one, so no two sets of rows meet.
+        if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
+        {
+            return RejectIfPossiblyDropped(pair, self);
+        }
+
+        return RejectOldLocalRows(pair, localDefinition, self)
+            ?? RejectOldRemoteRows(pair)
+            ?? RejectIfPossiblyDropped(pair, self);
     }
 
-    // Whether an origin belongs to a site. The upper 32 bits of an origin are the hash of its site's name.
-    private static bool IsOfSite(ulong origin, string site) =>
-        SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
+    // Whether a site has started a sharing. The upper 32 bits of a sharing's id are the hash of its site's name.
+    private static bool IsOfSite(ulong sharing, string site) =>
+        SiteNames.AreOfOneSite(sharing, SiteNames.HashOf(site) << 32);
 
     /// <summary>
     /// Blocks a table that has rows from an earlier sharing. Unsharing discards the stamps and tombstones. So an old
     /// row can't be told from a new one, and would return where it was deleted since. The values of sum columns would
     /// be added to those that the other sites have already counted.
     /// </summary>
-    private string? RejectOldRows(TablePair pair, string self)
+    private static string? RejectOldLocalRows(TablePair pair, TableDefinition localDefinition, string self)
     {
-        // A site that has no shared table of this name only copies the other one, and brings no rows.
-        if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
+        // An operator can accept that deleted rows return (MayJoin), but not that sums count twice.
+        var hasSums = MergeDefinition.HasSums(localDefinition);
+        var isRiskAccepted = pair.LocalLineage.MayJoin && !hasSums;
+        return HasOldRows(pair.LocalLineage, self, pair.RemoteLineage) && !isRiskAccepted
+            ? ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums)
+            : null;
+    }
+
+    /// <summary>
+    /// The mirror case: the other table is new too, and has old rows. Its own site blocks it for that, and this one
+    /// waits until that site has joined, unless an operator has permitted the join here.
+    /// </summary>
+    private string? RejectOldRemoteRows(TablePair pair)
+    {
+        var isRemoteBlocked =
+            pair.RemoteLineage.IsNew && HasOldRows(pair.RemoteLineage, pair.RemoteSite, pair.LocalLineage);
+        if (!isRemoteBlocked || pair.LocalLineage.MayJoin)
         {
             return null;
         }
 
-        var localLineage = pair.LocalLineage;
-        var remoteLineage = pair.RemoteLineage;
-        var hasSums = MergeDefinition.HasSums(localDefinition);
-        // An operator can accept that deleted rows return (MayJoin), but not that sums count twice.
-        if (HasOldRows(localLineage, self, remoteLineage) && (hasSums || !localLineage.MayJoin))
-        {
-            return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
-        }
-
-        // The mirror case: both tables are new, and the other one has old rows. Wait until that site has joined. The
-        // exception is version 1 of the merge rules (Rules is null). It stores no lineage, so a table that was only
-        // copied would look new for ever, and the wait would never end.
-        var isRemoteBlocked =
-            remoteLineage.IsNew && !localLineage.MayJoin && HasOldRows(remoteLineage, pair.RemoteSite, localLineage);
-        return isRemoteBlocked && local.Rules is not null
-            ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
-            : null;
+        // Version 1 of the merge rules (Rules is null) stores no lineages. A table would look new for ever, and the
+        // wait would never end.
+        return local.Rules is null ? null : ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite);
     }
 
     /// <summary>
     /// Whether a table may have rows from an earlier sharing: it had rows when its current sharing started, and its
     /// site has shared a table of that name before, according to its own lineage or the other one.
     /// </summary>
-    private static bool HasOldRows(TableLineage table, string site, TableLineage other)
+    private static bool HasOldRows(TableLineage lineage, string site, TableLineage otherLineage)
     {
-        // Merged and Left list sharings by their ids. An id shows which site started that sharing, and whether its
-        // table had rows then.
-        var knownToOther = other.Merged.Concat(other.Left.Select(static left => left.Base));
-        return SiteIds.StartedWithRows(table.Base)
-            && (!table.Left.IsEmpty || knownToOther.Any(origin => IsOfSite(origin, site)));
+        // A sharing's id shows which site started that sharing, and whether its table had rows then.
+        if (!SiteIds.StartedWithRows(lineage.Base))
+        {
+            return false;
+        }
+
+        var remembersEarlierSharing = !lineage.Left.IsEmpty;
+        var sharingsKnownToOther = otherLineage.Merged.Concat(otherLineage.Left.Select(static left => left.Base));
+        return remembersEarlierSharing || sharingsKnownToOther.Any(sharing => IsOfSite(sharing, site));
     }
 
     /// <summary>
@@ -92,32 +110,34 @@ internal sealed class TableAdmission(LocalSite local)
     private string? RejectIfPossiblyDropped(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
-        // The other table has merged with a site of this name, yet this cluster has no record of having left it. So
-        // that site was an earlier cluster, which this one replaces.
-        var replacesLostSite =
-            pair.LocalLineage.Left.IsEmpty && pair.RemoteLineage.Merged.Any(origin => IsOfSite(origin, self));
-        foreach (var site in pair.RemoteDefinition.Sites.Where(site => site != self && site != pair.RemoteSite))
+        // MayJoin is the operator's override.
+        var mustHearFromAllSites = ReplacesLostSite(pair, self) && !pair.LocalLineage.MayJoin;
+        var thirdSites = pair.RemoteDefinition.Sites.Where(site => site != self && site != pair.RemoteSite);
+        foreach (var thirdSite in thirdSites)
         {
-            // AdvertisedBy is null until that site has responded.
-            if (local.AdvertisedBy(site) is not { } tables)
+            // The list is null until that site has responded.
+            var advertisedTables = local.AdvertisedBy(thirdSite);
+            if (advertisedTables is null && mustHearFromAllSites)
             {
-                // MayJoin is the operator's override.
-                if (replacesLostSite && !pair.LocalLineage.MayJoin)
-                {
-                    return ShareAdvice.OfUnreachedSite(table, site);
-                }
+                return ShareAdvice.OfUnreachedSite(table, thirdSite);
             }
-            else if (
-                tables.FirstOrDefault(advertised => advertised.Name == table) is { } other
-                && IsCompetingTable(pair, other)
-            )
+
+            var thirdTable = advertisedTables?.FirstOrDefault(advertised => advertised.Name == table);
+            if (thirdTable is not null && IsCompetingTable(pair, thirdTable))
             {
-                return ShareAdvice.OfTwoTables(table, site);
+                return ShareAdvice.OfTwoTables(table, thirdSite);
             }
         }
 
         return null;
     }
+
+    /// <summary>
+    /// Whether the other table has merged with a site of this name, although this cluster has no record of having left
+    /// it. That site was then an earlier cluster, which this one replaces.
+    /// </summary>
+    private static bool ReplacesLostSite(TablePair pair, string self) =>
+        pair.LocalLineage.Left.IsEmpty && pair.RemoteLineage.Merged.Any(sharing => IsOfSite(sharing, self));
 
     /// <summary>Whether a third site has a different table of that name, which this site could join instead.</summary>
     private static bool IsCompetingTable(TablePair pair, AdvertisedTable thirdTable)

@@ -101,10 +101,16 @@ internal sealed record TableLineage(
             return stored with { Edition = sharing.Edition };
         }
 
-        // A stored lineage is of an earlier sharing, so the site has left that table. Without one, it has left nothing.
-        // If the list gets too long, the oldest entries go.
-        var left = stored?.Left.Concat(stored.Merged.Select(one => new OtherSharing(one, stored.Edition))) ?? [];
-        return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: [.. left.TakeLast(MaxOrigins)]);
+        if (stored is null)
+        {
+            return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: []);
+        }
+
+        // The stored lineage is of an earlier sharing, so the site has left all that it had merged with then. If the
+        // list gets too long, the oldest entries go.
+        var newlyLeft = stored.Merged.Select(merged => new OtherSharing(merged, stored.Edition));
+        var left = stored.Left.Concat(newlyLeft).TakeLast(MaxOrigins);
+        return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: [.. left]);
     }
 
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
@@ -124,18 +130,17 @@ internal sealed record TableLineage(
     /// </param>
     /// <remarks>
     /// Example: this site leaves the table at edition 3, and starts a new sharing. The other site, the owner, removes
-    /// this one in edition 4, and adds it again in edition 5. The edition alone does not prove that, because two
-    /// changes of columns would also give 5. In that case the other site has not noticed the departure, and its copy is
-    /// still of the ended sharing. So being added again takes both: edition 5, and no copy of an ended sharing.
+    /// this one in edition 4, and adds it again in edition 5. Edition 5 alone does not prove that, because two changes
+    /// of columns would give it too. So the other site must also have noticed the departure: it no longer has a copy of
+    /// the sharing that this site has ended.
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
         var otherSharings = other.Sharings().ToHashSet();
-        var otherFollowsNoEndedSharing = copiedByOther == 0 || copiedByOther == Base;
+        var hasOtherNoticed = copiedByOther == 0 || copiedByOther == Base;
         return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
 
-        bool WasAddedAgain(OtherSharing left) =>
-            otherFollowsNoEndedSharing && other.Edition >= left.Edition + EditionsToReturn;
+        bool WasAddedAgain(OtherSharing left) => hasOtherNoticed && other.Edition >= left.Edition + EditionsToReturn;
     }
 
     /// <summary>
@@ -146,8 +151,11 @@ internal sealed record TableLineage(
     /// The upper half of a base origin is a hash of its site's name. So if B1 of site B has merged here and B2 appears,
     /// both can be traced to B.
     /// </remarks>
-    public bool ShowsReturningSite(TableLineage other) =>
-        other.Sharings().Except(Sharings()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
+    public bool ShowsReturningSite(TableLineage other)
+    {
+        var unknownSharings = other.Sharings().Except(Sharings());
+        return unknownSharings.Any(unknown => Merged.Any(earlier => SiteNames.AreOfOneSite(earlier, unknown)));
+    }
 
     /// <summary>The lineage after merging with the other's table.</summary>
     public TableLineage With(TableLineage other) =>

@@ -44,7 +44,7 @@ internal sealed class TableTransfer(
     /// The tables' vectors of forgotten tombstones. They are applied after all rows, because a version that such a
     /// vector covers counts as deleted if its row is missing here.
     /// </summary>
-    private readonly List<SiteChange> _forgotten = [];
+    private readonly List<SiteChange> _forgottenTombstones = [];
 
     /// <summary>The other site's transaction at the revision, stored so that its rollback can be detected.</summary>
     private HistoryMark? _markAtRevision;
@@ -114,30 +114,30 @@ internal sealed class TableTransfer(
         {
             // Fetch the next page while the previous one is applied.
             var fetching = fetch(QueryOf(Table, revision, _bookmark));
-            await Task.WhenAll(fetching, ApplyAsync());
+            await Task.WhenAll(fetching, ApplyEndedChunksAsync());
             var page = await fetching;
-            // The other site has compacted the revision, or has a new id since a restore.
-            if (page.Head.Next == PageHead.Compacted || page.Head.Site.Id != sourceId)
+            var wasSourceRestored = page.Head.Site.Id != sourceId;
+            if (page.Head.Next == PageHead.Compacted || wasSourceRestored)
             {
                 IsRevisionCompacted = true;
                 return;
             }
 
             CollectForgotten(page.Head, tables[_tableIndex]);
-            Buffer(page, tables[_tableIndex]);
+            BufferMissingRows(page, tables[_tableIndex]);
             memory.Resize(_buffered.Bytes);
             MovePast(page.Head);
         }
 
         // The last entry applies the remaining rows, and records the tables as copied.
-        await ApplyAsync();
-        _forgotten.ForEach(_buffered.Add);
-        _forgotten.Clear();
+        await ApplyEndedChunksAsync();
+        _forgottenTombstones.ForEach(_buffered.Add);
+        _forgottenTombstones.Clear();
         await _buffered.ApplyRestAsync(local, WithCopyCompleted(site), localTables, stop);
 
         // Applies the chunks that have ended; the one that is still being filled stays. Each entry also rewrites the
         // site's row, on the condition that it is unchanged, so the next one needs the row with its new revision.
-        async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
+        async Task ApplyEndedChunksAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
     }
 
     /// <summary>Keeps the vector of forgotten tombstones from a table's first page, if it adds anything here.</summary>
@@ -146,7 +146,7 @@ internal sealed class TableTransfer(
         var isFirstPage = _bookmark.Length == 0;
         if (isFirstPage && IncomingChanges.ForgottenTombstonesChange(local, table.Local, head) is { } forgotten)
         {
-            _forgotten.Add(forgotten);
+            _forgottenTombstones.Add(forgotten);
         }
     }
 
@@ -178,7 +178,7 @@ internal sealed class TableTransfer(
         };
 
     /// <summary>Validates a page, and buffers the rows that this site lacks. Empty tables lack all.</summary>
-    private void Buffer(SitePage page, LinkedTable table)
+    private void BufferMissingRows(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();
         var now = local.Now;

@@ -1,0 +1,160 @@
+using System.Text;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <content>
+/// The part of the page builder that turns one change in the local change log into what the requesting site ("the
+/// site") needs of it. The iterator that the methods get stands on that change.
+/// <para>
+/// Only changes of two system tables are sent: the rows' records in <c>$versions</c>, and the lost versions in
+/// <c>$conflicts</c>. A key of either is the shared table's name, a zero byte, and then the row's key.
+/// </para>
+/// <para>
+/// <c>_rows</c> is the read view, <c>_tables</c> has the tables that are shared with the site, and <c>Format</c> is the
+/// newest page format that it accepts. <c>Add</c> appends a record to the page. <c>_bytesRead</c> counts toward a limit
+/// that ends the page.
+/// </para>
+/// </content>
+internal sealed partial class SitePageBuilder
+{
+    /// <summary>
+    /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
+    /// One that accepts only the first page format, as older releases do, gets neither.
+    /// </summary>
+    private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
+
+    /// <summary>
+    /// Adds the current change if it writes a record or a lost version of a table that the site shares.
+    /// </summary>
+    private void AddIfSharedWrite(IChangeIterator iterator)
+    {
+        var isRecord = iterator.Table.SequenceEqual("$versions"u8);
+        var isConflict = iterator.Table.SequenceEqual("$conflicts"u8);
+        // Removals from these tables are skipped. A client's delete is still sent, because it writes a record with a
+        // tombstone.
+        if (!(isRecord || isConflict) || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
+        {
+            return;
+        }
+
+        // The key without a row's key holds the table's vector of forgotten tombstones, which only a copy sends.
+        var hasNoRowKey = iterator.Key.IndexOf((byte)0) == iterator.Key.Length - 1;
+        if (hasNoRowKey || SharedTableOf(iterator.Key) is not { } table)
+        {
+            return;
+        }
+
+        // Since is the last revision before the table was shared. The initial copy brings the rows up to there.
+        var isBeforeSharing = iterator.Revision <= table.Definition.Sharing.Since;
+        if (isBeforeSharing || iterator.ReadAfter() is not { } written)
+        {
+            return;
+        }
+
+        _bytesRead += written.Value.Length;
+        if (isRecord)
+        {
+            AddRecord(table, written.Value, iterator);
+        }
+        else
+        {
+            AddLostVersion(table, written.Value);
+        }
+    }
+
+    private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
+    {
+        // Don't send a record back to the site from which it came. The sender is 0 if it came from none.
+        var sender = SharedRecord.SenderOf(stored.Span);
+        if (sender != 0 && sender == _requesterId)
+        {
+            return;
+        }
+
+        var record = SharedRecord.Read(stored);
+        var row = _rows.Get(table.Name, record.Key.Span, iterator.Revision);
+        var deltaBase = IsWorthDelta(record, stored.Length) ? iterator.ReadBefore() : null;
+
+        // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
+        // which is then taken from the row's lease. The site needs both.
+        var complete = WithExpiryFromLease(record.WithValue(row?.Value), row, iterator.Revision);
+        Add(SiteChangeKind.Row, table, complete, deltaBase);
+        if (AcceptsLostVersionUpdates)
+        {
+            AddDropsOfAgreedVersions(table, record);
+        }
+    }
+
+    /// <summary>
+    /// Whether to send only the difference from the row's previous record, which the site has usually received or sent.
+    /// That is done for large merged rows with branches.
+    /// </summary>
+    private bool IsWorthDelta(SharedRecord record, int storedLength) =>
+        SendsDeltas && record.Versions.Merged is { IsBranched: true } && storedLength >= RecordDelta.MinBaseLength;
+
+    /// <summary>
+    /// An agreed version was dropped here because a concurrent, later one has the same value, which is no conflict. The
+    /// site may have got the writes in another order, and stored that version as lost. So it is told to drop it.
+    /// </summary>
+    private void AddDropsOfAgreedVersions(Table table, SharedRecord record)
+    {
+        foreach (var agreed in record.Agreed)
+        {
+            AddDropOfLostVersion(table, record.Key, agreed);
+        }
+    }
+
+    /// <summary>Adds a lost version, with the kind that tells the site whether to check it first.</summary>
+    /// <remarks>
+    /// The usual kind is <c>Lost</c>. The site skips it if its row has already replaced that version, so that a dropped
+    /// one does not return. That check is wrong for a version which this site got in a table copy from a third site. A
+    /// copy has all rows before the lost versions, so the row would always arrive first, and the site would skip a
+    /// version that it has never had. Such a version gets the kind <c>CopiedLost</c>, which is not checked.
+    /// </remarks>
+    private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
+    {
+        // Sender is the site from which the copy came, or 0 if the version came in no copy. It is not forwarded.
+        var lost = ConflictRecord.Read(stored);
+        var isCopiedFromThirdSite = lost.Sender != 0 && lost.Sender != _requesterId;
+        var kind = isCopiedFromThirdSite && AcceptsLostVersionUpdates ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
+        Add(kind, table, lost with { Sender = 0 });
+    }
+
+    /// <summary>If the current change drops a lost version of a shared table, tells the site to drop it too.</summary>
+    private void AddIfDropsLostVersion(IChangeIterator iterator)
+    {
+        if (
+            DropsLostVersion(iterator)
+            && SharedTableOf(iterator.Key) is { } table
+            && iterator.ReadBefore() is { } dropped
+        )
+        {
+            var lost = ConflictRecord.Read(dropped.Value);
+            AddDropOfLostVersion(table, lost.Key, lost.Versions.Newest!.Stamp);
+        }
+    }
+
+    /// <summary>
+    /// Adds a change of the kind <c>Replaced</c>, which tells the site to drop the lost version with this stamp. A
+    /// change always carries a record, so the stamp is wrapped in an otherwise empty one.
+    /// </summary>
+    private void AddDropOfLostVersion(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
+    {
+        var version = new RowVersion(stamp, IsDelete: true, Content: default);
+        Add(SiteChangeKind.Replaced, table, new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [version])));
+    }
+
+    /// <summary>The table that a key of the two system tables names; null if the site does not share it.</summary>
+    private Table? SharedTableOf(ReadOnlySpan<byte> key) =>
+        _tables.GetValueOrDefault(Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]));
+
+    /// <summary>Whether a change drops a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
+    private static bool DropsLostVersion(IChangeIterator iterator) =>
+        iterator.Kind == ChangeOperation.Delete
+        && iterator.Table.SequenceEqual("$conflicts"u8)
+        && SharedRows.IsLostVersionKey(iterator.Key);
+}
