@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>Replays the revisions of another store, in their order.</content>
+// EntryApplication applies log entries to the rows. This part replays the revisions of another store, in their order.
+// One request carries the writes of many revisions, and BeginsRevision marks the first write of each. Transact runs one
+// transaction, and writes it to the store (_rows) as one revision.
 internal sealed partial class EntryApplication
 {
     /// <summary>

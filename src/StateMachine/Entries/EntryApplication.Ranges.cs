@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>Removing many rows in one revision.</content>
+// EntryApplication applies log entries to the rows. This part applies a Clearing, which removes a range of any size in
+// one revision, as when a table is dropped. Its transaction First has the conditions, and the operations that accompany
+// the removal. An Overlay buffers changes to the store (_rows), and Commit writes them as one revision. _guards has the
+// key prefixes that locks protect, and _shared the tables that are shared with other sites.
 internal sealed partial class EntryApplication
 {
     /// <summary>Removes the rows of a range at once, at a cost that does not depend on their number.</summary>
@@ -46,8 +49,7 @@ internal sealed partial class EntryApplication
             return WithRangeResult(first, position.Revision, removed);
         }
 
-        // The rows are not deleted one by one, so nothing else would take them off their leases (lease 0
-        // means none).
+        // The rows are not deleted one by one, so nothing else would take them off their leases. Lease 0 means none.
         foreach (var (lease, row) in _rows.LeasedRows(table, range))
         {
             overlay.Lists.Move(row, lease, to: 0);

@@ -3,7 +3,9 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>The checks that can reject a transaction once all of its changes are known.</content>
+// EntryApplication applies log entries to the rows. This part has the checks that can reject a transaction once all of
+// its changes are known. The Overlay has those changes, and the store (_rows) does not have them yet. _quotas has the
+// size limits of tables, and _shared the tables that are shared with other sites.
 internal sealed partial class EntryApplication
 {
     // Returns a failure if the changes break the rules of a shared table or exceed a quota; otherwise null. Such a

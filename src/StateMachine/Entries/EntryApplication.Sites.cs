@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <content>Transactions that come from other sites, and the end of a table's sharing.</content>
+// EntryApplication applies log entries to the rows. This part applies the transactions of other sites, and ends the
+// sharing of a table. An Overlay buffers changes to the store (_rows), and Commit writes them as one revision. _shared
+// knows the shared tables. Each shared row has a record with its versions in $versions. Its open conflict, and its
+// versions that have lost a conflict, are in $conflicts.
 internal sealed partial class EntryApplication
 {
     /// <summary>
@@ -14,27 +17,40 @@ internal sealed partial class EntryApplication
     {
         // 1. Check the transaction's conditions alone.
         var overlay = new Overlay(_rows, position);
-        var conditionsOutcome = TransactionEvaluation.Run(
-            transaction with
-            {
-                Then = [],
-                Else = [],
-            },
-            overlay,
-            _guards,
-            fences: [],
-            _shared
-        );
+        var onlyConditions = transaction with { Then = [], Else = [] };
+        var conditionsOutcome = TransactionEvaluation.Run(onlyConditions, overlay, _guards, fences: [], _shared);
         if (conditionsOutcome is not Outcome.Transacted { Succeeded: true })
         {
             return conditionsOutcome;
         }
 
-        // 2. Merge the changes. A Commit marker ends one of the sender's transactions. That transaction is written only
-        // when the next one begins, so that the last one can share its revision with step 3. "Stamped" means that the
-        // changes already have the sender's version stamps, and get no local ones.
+        // 2. Merge the changes. With isLast false, each revision is visible to the lookups of those that follow.
         _rows.Begin(isLast: false);
-        var before = position.Revision;
+        var revisionBefore = position.Revision;
+        overlay = MergeTransactions(ref position, overlay, merge);
+        if (_shared.HasHomes)
+        {
+            // A client whose write was forwarded to the row's home site is told the revision of step 3. If the last
+            // merged rows had that revision too, it would be their ETag, although another client may have written them.
+            overlay = CommitMerged(ref position, overlay);
+        }
+
+        // 3. Run the operations that follow the merge. They store how far the link has got in the other site's log.
+        var afterMerge = Transaction.Of(transaction.Then.AsSpan()[1..]);
+        var outcome =
+            TransactionEvaluation.Run(afterMerge, overlay, _guards, fences: [], _shared) as Outcome.Transacted;
+        Commit(ref position, overlay, isStamped: true);
+        return new Outcome.Transacted(
+            position.Revision,
+            Succeeded: true,
+            [new OperationResult.Merged(Changed: position.Revision > revisionBefore), .. outcome?.Results ?? []]
+        );
+    }
+
+    /// <summary>Merges the sender's transactions, and commits each of them when the next one begins.</summary>
+    /// <returns>The overlay with the last one, which is not committed yet, so that the caller can add to it.</returns>
+    private Overlay MergeTransactions(ref AppliedPosition position, Overlay overlay, Operation.MergeChanges merge)
+    {
         var hasTransactionEnded = false;
         foreach (var change in JoinChunks(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
@@ -49,33 +65,21 @@ internal sealed partial class EntryApplication
 #endif
             if (hasTransactionEnded)
             {
-                Commit(ref position, overlay, isStamped: true);
-                overlay = new Overlay(_rows, position);
+                overlay = CommitMerged(ref position, overlay);
                 hasTransactionEnded = false;
             }
 
             Merge(overlay, change, merge.Sender);
         }
 
-        if (_shared.HasHomes)
-        {
-            // With homes, a client whose write was forwarded to its home site receives the revision that stores the
-            // link's position (step 3). If that revision also had the last merged rows, it would be their ETag, and so
-            // look like that of another client's write. So those rows get a revision of their own.
-            Commit(ref position, overlay, isStamped: true);
-            overlay = new Overlay(_rows, position);
-        }
+        return overlay;
+    }
 
-        // 3. Run the operations after the first (which is the merge). They store the link's position.
-        var remaining =
-            TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared)
-            as Outcome.Transacted;
+    /// <summary>Commits changes that keep their sender's stamps, and returns an empty overlay for the next.</summary>
+    private Overlay CommitMerged(ref AppliedPosition position, Overlay overlay)
+    {
         Commit(ref position, overlay, isStamped: true);
-        return new Outcome.Transacted(
-            position.Revision,
-            Succeeded: true,
-            [new OperationResult.Merged(Changed: position.Revision > before), .. remaining?.Results ?? []]
-        );
+        return new Overlay(_rows, position);
     }
 
     // Applies one change of another site: a row, or news about a lost version (one that lost a conflict and is kept for
@@ -83,40 +87,43 @@ internal sealed partial class EntryApplication
     private void Merge(Overlay overlay, in SiteChange change, ulong sender)
     {
         var record = SharedRecord.Read(change.Record);
-        switch (change.Kind, _shared.Find(change.Table))
+        var table = _shared.Find(change.Table);
+        if (change.Kind == SiteChangeKind.Row)
         {
-            case (SiteChangeKind.Row, _):
-                _ = RowMerge.Run(overlay, change.Table, record, _shared, sender);
+            _ = RowMerge.Run(overlay, change.Table, record, _shared, sender);
+            return;
+        }
+
+        if (table is null)
+        {
+            return;
+        }
+
+        var losses = new RowLosses(overlay, _shared, table, record.Key);
+        switch (change.Kind)
+        {
+            case SiteChangeKind.Lost:
+                // A lost version in the sender's initial copy of a table.
+                losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record), copiedFrom: sender);
                 break;
-            case (SiteChangeKind.Lost, { } table):
-                // A lost version in the sender's copy of a table.
-                new RowLosses(overlay, _shared, table, record.Key).Store(
-                    record.Versions.Newest!,
-                    ConflictRecord.WinnersOf(record),
-                    copiedFrom: sender
-                );
+            case SiteChangeKind.CopiedLost:
+                // A lost version that the sender itself got in a copy from a third site. No source is recorded.
+                // Otherwise the sites could pass a dropped version around forever.
+                losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record));
                 break;
-            case (SiteChangeKind.CopiedLost, { } table):
-                // One that the sender itself got in a copy from a third site. No source is recorded. Otherwise the
-                // sites could pass a dropped version around forever.
-                new RowLosses(overlay, _shared, table, record.Key).Store(
-                    record.Versions.Newest!,
-                    ConflictRecord.WinnersOf(record)
-                );
+            case SiteChangeKind.JustLost:
+                // A version that has just lost at the sender. It is skipped if the local row has replaced it already.
+                losses.StoreFromRemote(record, sender);
                 break;
-            case (SiteChangeKind.JustLost, { } table):
-                // One that has just lost at the sender. It is skipped if the local row has replaced it already.
-                new RowLosses(overlay, _shared, table, record.Key).StoreFromRemote(record, sender);
-                break;
-            case (SiteChangeKind.Replaced, { } table):
+            case SiteChangeKind.Replaced:
                 // A version that was stored as lost, but that a later write had replaced anyway.
-                new RowLosses(overlay, _shared, table, record.Key).Drop(record.Versions.Newest!.Stamp);
+                losses.Drop(record.Versions.Newest!.Stamp);
                 break;
-            case (SiteChangeKind.Forgotten, { } table):
+            case SiteChangeKind.Forgotten:
                 // The version vector that covers the tombstones which the sender has forgotten.
                 table.Forget(overlay, record.Versions.Seen);
                 break;
-            case (SiteChangeKind.Forget, { } table):
+            case SiteChangeKind.Forget:
                 // This cluster's own leader removes a tombstone that all sites have.
                 new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
                 break;
@@ -177,25 +184,30 @@ internal sealed partial class EntryApplication
             return null;
         }
 
-        // Resolve each conflict: its first version stays as the row, and the others become lost versions.
         var keys = KeyRange.Prefix(SharedRows.RecordKeyOf(table, []));
-        foreach (var conflict in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
-        {
-            if (
-                overlay.Find(SystemTables.Versions, conflict.Key.Span) is { } stored
-                && SharedRecord.Read(stored.Value) is var record
-            )
-            {
-                overlay.Delete(SystemTables.Conflicts, conflict.Key.Span);
-                foreach (var version in record.Versions.Versions.Skip(1))
-                {
-                    _ = SharedRows.TryStoreLost(overlay, table, record.Key, version);
-                }
-            }
-        }
-
+        ResolveOpenConflicts(overlay, table, keys);
         var size = _rows.SizeOf(SystemTables.Versions, keys, known: default, position.Revision);
         return size.Rows > 0 ? new RangeRemoval(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
+    }
+
+    /// <summary>Keeps the newest version of each row that has several, and stores the others as lost.</summary>
+    private static void ResolveOpenConflicts(Overlay overlay, string table, KeyRange recordKeys)
+    {
+        foreach (var conflict in overlay.Scan(SystemTables.Conflicts, recordKeys, withValues: false).ToList())
+        {
+            // An open conflict has the key of its row's record. A lost version has a longer key, and is skipped.
+            if (overlay.Find(SystemTables.Versions, conflict.Key.Span) is not { } stored)
+            {
+                continue;
+            }
+
+            var record = SharedRecord.Read(stored.Value);
+            overlay.Delete(SystemTables.Conflicts, conflict.Key.Span);
+            foreach (var version in record.Versions.Versions.Skip(1))
+            {
+                _ = SharedRows.TryStoreLost(overlay, table, record.Key, version);
+            }
+        }
     }
 
     /// <summary>

@@ -17,9 +17,15 @@ namespace RaftCluster.StateMachine;
 /// rows.
 /// </param>
 /// <remarks>
+/// The caller passes each transaction to <see cref="Add(in TransactionView)"/>, and then reads <see cref="Bytes"/>.
+/// Each operation comes down to one of three costs: replacing or deleting a row (<see cref="CountReplacement"/>),
+/// changing a part of it (<see cref="CountRewrite"/>), or removing a range (<see cref="CountRangeRemoval"/>). All sizes
+/// are in bytes, and are generous estimates.
+/// <para>
 /// Three terms come from tables that are shared with other sites. A version record is a second, hidden row that says
 /// when and where a shared row was written. A merged row is one whose columns are merged one by one. A lost version is
-/// one that lost a conflict, and is kept for inspection. All sizes are in bytes, and are generous estimates.
+/// one that lost a conflict, and is kept for inspection.
+/// </para>
 /// </remarks>
 public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 {
@@ -89,25 +95,13 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
         else if (transaction.Clearing is { } clearing)
         {
-            // A clearing removes a range at once. Its rows move to the history only later, when there is free space, so
-            // they cost nothing now. But a shared table is cleared row by row, because other sites must receive each
-            // delete.
-            if (IsShared(clearing.Table))
-            {
-                CountRangeRemoval(clearing.Table, clearing.Range);
-            }
-            else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
-            {
-                // First is the transaction that accompanies the clearing. It deletes the definition, so this drops the
-                // table, whose lost versions are then removed one by one.
-                CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
-            }
+            CountClearing(clearing);
         }
         else
         {
             foreach (var operation in Growth.OperationsOf(transaction).TakeWhile(_ => Bytes <= maxBytes))
             {
-                Add(operation);
+                CountOperation(operation);
             }
         }
 
@@ -142,7 +136,29 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             _ => MaxRewriteLength,
         };
 
-    private void Add(Operation operation)
+    /// <summary>
+    /// Counts a clearing, which removes a range at once. Its rows move to the history only later, when there is free
+    /// space, so they usually cost nothing now.
+    /// </summary>
+    private void CountClearing(Clearing clearing)
+    {
+        if (IsShared(clearing.Table))
+        {
+            // A shared table is cleared row by row, because other sites must receive each delete.
+            CountRangeRemoval(clearing.Table, clearing.Range);
+        }
+        else if (DropsTable(clearing))
+        {
+            // The lost versions of a dropped table are removed one by one.
+            CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
+        }
+    }
+
+    // Whether the transaction that accompanies a clearing (First) deletes a table's definition.
+    private static bool DropsTable(Clearing clearing) =>
+        clearing.First.Then.Any(static operation => operation is Operation.Delete { Table: SystemTables.Tables });
+
+    private void CountOperation(Operation operation)
     {
         switch (operation)
         {
@@ -183,7 +199,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 CountChangesFromSite(merge);
                 break;
             default:
-                CountEach(RewritesOf(operation), one => CountRewrite(one.Table, one.Key.Span, one.WrittenBytes));
+                CountEach(RewritesOf(operation), row => CountRewrite(row.Table, row.Key.Span, row.WrittenBytes));
                 break;
         }
     }
@@ -213,6 +229,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             _ => [],
         };
 
+    // Stops as soon as the estimate exceeds the limit.
     private void CountEach<T>(IEnumerable<T> items, Action<T> count)
     {
         foreach (var item in items.TakeWhile(_ => Bytes <= maxBytes))
@@ -237,18 +254,23 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// Counts a row that is written again in full, while the old version moves into the history. For example, a first
     /// patch of 10 bytes to an unshared row of 1,000 costs 128 + 2 × 1,010.
     /// </summary>
-    private void CountRewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
-        Bytes +=
-            BytesPerChange
-            + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + AddGrowth(table, key, writtenBytes)));
+    private void CountRewrite(string table, ReadOnlySpan<byte> key, int writtenBytes)
+    {
+        var newLength =
+            LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + AddGrowth(table, key, writtenBytes);
+        Bytes += BytesPerChange + (2 * newLength);
+    }
 
     /// <summary>
-    /// Counts a renewed expiry, which rewrites the row's version record. A rewrite counts the record twice (old and
-    /// new), and a merged record also passes through the entry's temporary files, which doubles that again.
+    /// Counts a renewed expiry, which rewrites the row's version record. The old and the new record both need space,
+    /// and the record of a merged row needs as much again in the entry's temporary files.
     /// </summary>
-    private void CountRenewal(RowName row) =>
-        Bytes +=
-            4 * (LengthOfVersionRecord(row.Table, row.Key.Span) + AddGrowth(row.Table, row.Key.Span, writtenBytes: 0));
+    private void CountRenewal(RowName row)
+    {
+        var key = row.Key.Span;
+        var recordLength = LengthOfVersionRecord(row.Table, key) + AddGrowth(row.Table, key, writtenBytes: 0);
+        Bytes += 4 * recordLength;
+    }
 
     /// <summary>
     /// Counts changes from another site. Changes that are too long for one entry are staged: their earlier chunks are
@@ -324,13 +346,13 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         if (!_isCountedInFull.TryGetValue(table, out var isSmall))
         {
-            var all = rows.SizeOf(table).Bytes;
-            isSmall = all <= _slack;
+            var tableBytes = rows.SizeOf(table).Bytes;
+            isSmall = tableBytes <= _slack;
             _isCountedInFull[table] = isSmall;
             if (isSmall)
             {
-                _slack = _slack - all;
-                Bytes = Bytes + all;
+                _slack -= tableBytes;
+                Bytes += tableBytes;
             }
         }
 

@@ -22,9 +22,9 @@ public static class Growth
     /// <exception cref="InvariantException">It is framed, or not a transaction.</exception>
     public static bool MayGrow(ReadOnlySpan<byte> transaction)
     {
-        var read = EntryReader.ReadStandalone(transaction);
-        Invariant.Holds(read.Frame is null, "whether a transaction grows is asked before it is framed");
-        return read.Kind == CommandKind.Put || OperationsOf(read).Any(Grows);
+        var view = EntryReader.ReadStandalone(transaction);
+        Invariant.Holds(view.Frame is null, "whether a transaction grows is asked before it is framed");
+        return view.Kind == CommandKind.Put || OperationsOf(view).Any(Grows);
     }
 
     /// <summary>
@@ -93,16 +93,16 @@ public static class Growth
             return default;
         }
 
-        var read = EntryReader.ReadStandalone(transaction);
-        if (read.Kind is CommandKind.Put or CommandKind.Delete)
+        var view = EntryReader.ReadStandalone(transaction);
+        if (view.Kind is CommandKind.Put or CommandKind.Delete)
         {
             // A single put or delete removes no range, and only a put stores its key.
-            var ofLongKey = read.Kind == CommandKind.Put ? LengthIfLong(read.Key.Length) : 0;
+            var ofLongKey = view.Kind == CommandKind.Put ? LengthIfLong(view.Key.Length) : 0;
             return new KeyMemory(ToRemove: 0, OfLongKeys: ofLongKey);
         }
 
         using var rows = store?.Read();
-        if (read.Clearing is { } clearing)
+        if (view.Clearing is { } clearing)
         {
             return new KeyMemory(
                 ToRemove: rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0,
@@ -110,7 +110,7 @@ public static class Growth
             );
         }
 
-        var decoded = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
+        var decoded = view.Transaction ?? Transaction.Of(view.ToCommand().ToOperation());
         return new KeyMemory(
             ToRemove: rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes),
             OfLongKeys: mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0
@@ -189,9 +189,9 @@ public static class Growth
     private static long MemoryOfRanges(ImmutableArray<Operation> branch, IRowReader rows, long maxBytes)
     {
         var sum = 0L;
-        for (var at = 0; at < branch.Length && sum <= maxBytes; at++)
+        for (var index = 0; index < branch.Length && sum <= maxBytes; index++)
         {
-            sum += branch[at] switch
+            sum += branch[index] switch
             {
                 Operation.DeleteRange range => rows.MemoryToRemove(
                     range.Table,
@@ -218,15 +218,26 @@ public static class Growth
         branch.Any(static operation => operation is Operation.Choose || LeaseAndRowOf(operation).Lease > 0);
 
     /// <summary>
-    /// The memory needed to end the costliest of the leases that a transaction puts rows on, with those rows added. The
-    /// group with the lease 0 has the operations that put no row on a lease, and is skipped.
+    /// The memory needed to end the costliest of the leases that a transaction puts rows on, with those rows added.
     /// </summary>
-    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes) =>
-        Flatten(transaction.Then.Concat(transaction.Else))
+    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes)
+    {
+        var rowsByLease = Flatten(transaction.Then.Concat(transaction.Else))
             .Select(LeaseAndRowOf)
-            .GroupBy(static put => put.Lease, static put => (put.Table, put.Key))
-            .Max(ofLease => ofLease.Key > 0 ? leases.EstimateWith(rows, ofLease.Key, ofLease, maxBytes) : (long?)null)
-        ?? 0;
+            .GroupBy(static put => put.Lease, static put => (put.Table, put.Key));
+        var costliest = 0L;
+        foreach (var rowsOnLease in rowsByLease)
+        {
+            // The group of lease 0 has the operations that put no row on a lease.
+            var lease = rowsOnLease.Key;
+            if (lease > 0)
+            {
+                costliest = Math.Max(costliest, leases.EstimateWith(rows, lease, rowsOnLease, maxBytes));
+            }
+        }
+
+        return costliest;
+    }
 
     /// <summary>The row that an operation puts on a lease. The lease is 0 if it puts none.</summary>
     private static (long Lease, string Table, ReadOnlyMemory<byte> Key) LeaseAndRowOf(Operation operation) =>

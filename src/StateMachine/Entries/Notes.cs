@@ -5,10 +5,13 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
 /// the state hash. There are three: that etcd clients were seen, the last write that the quota of <c>kv</c> rejected,
-/// and the id offset. A note is set by a transaction that only reads a key of the empty table <c>$notes</c>: to an
-/// older node that knows no notes, that is a harmless read. Only the id offset affects later entries, and therefore
-/// needs a later entry format.
+/// and the id offset.
 /// </summary>
+/// <remarks>
+/// The transaction that sets a note looks like a read: it gets one key of the empty table <c>$notes</c>. Nodes
+/// recognize it in <see cref="ApplyIfNote"/>, and to an older node that knows no notes it is harmless. The id offset is
+/// an exception: it affects later entries, so its transaction requires an entry format that older nodes don't get.
+/// </remarks>
 public static class Notes
 {
     /// <summary>The first entry format in which nodes apply the id offset (see <see cref="IdOffsetOf"/>).</summary>
@@ -29,7 +32,7 @@ public static class Notes
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
 
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
-    private static ReadOnlySpan<byte> SetIdOffset => "id-offset\0"u8;
+    private static ReadOnlySpan<byte> IdOffsetKeyPrefix => "id-offset\0"u8;
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
@@ -45,8 +48,8 @@ public static class Notes
     /// <summary>Encodes the transaction that sets <see cref="IdOffsetOf"/>.</summary>
     public static byte[] EncodeIdOffset(long offset)
     {
-        byte[] key = [.. SetIdOffset, .. new byte[sizeof(long)]];
-        BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(SetIdOffset.Length), offset);
+        byte[] key = [.. IdOffsetKeyPrefix, .. new byte[sizeof(long)]];
+        BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(IdOffsetKeyPrefix.Length), offset);
         return EntryCodec.EncodeTransactionWithFormat(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
 
@@ -89,9 +92,9 @@ public static class Notes
         {
             rows.WriteNote(Rejection, []);
         }
-        else if (name.Length == SetIdOffset.Length + sizeof(long) && name.Span.StartsWith(SetIdOffset))
+        else if (name.Length == IdOffsetKeyPrefix.Length + sizeof(long) && name.Span.StartsWith(IdOffsetKeyPrefix))
         {
-            rows.IdOffset = ReadIdOffset(name.Span[SetIdOffset.Length..]);
+            rows.IdOffset = ReadIdOffset(name.Span[IdOffsetKeyPrefix.Length..]);
         }
     }
 

@@ -7,11 +7,13 @@ namespace RaftCluster.StateMachine;
 /// Estimates, before transactions are proposed, how long each node will need to apply them. The unit is scanning one
 /// short row, about a microsecond. A long row counts by its length, and a tombstone (here RocksDB's marker of a deleted
 /// key, which a scan must skip) as a short row. Both branches of a transaction count.
-/// <para>
-/// The counting methods are lazy, so that the caller can pause or stop between two steps. They add to
-/// <see cref="Total"/> while they are enumerated, and each yielded <c>true</c> only marks a step.
-/// </para>
 /// </summary>
+/// <remarks>
+/// The caller enumerates <see cref="Add(Transaction)"/> for each transaction of a request, and compares the properties
+/// with its limits. Counting a range reads its rows, which can take long itself. So the counting methods are lazy: they
+/// add to the properties while they are enumerated, and each yielded <c>true</c> only marks a step after which the
+/// caller can pause or stop.
+/// </remarks>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
 {
@@ -28,8 +30,13 @@ public sealed class TransactionWork(IRowReader rows)
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
+    // The rows that conditions and operations have named by their keys.
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
+
+    // The cost of each range that was scanned in full, so that naming it again needs no second scan.
     private readonly Dictionary<(string Table, string Start, string End), (long Work, long Bytes)> _costByRange = [];
+
+    // The range deletes so far. A later scan of such a range must skip the rows that they removed.
     private readonly List<Operation.DeleteRange> _deletes = [];
 
     // The most tombstones that any one scan has skipped.
@@ -73,12 +80,15 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>Whether the transactions could be slow for some content of the store. Reads no rows.</summary>
     /// <remarks>A single visit of a long row counts, because many requests share an entry.</remarks>
     public static bool MayTakeLong(IReadOnlyList<Transaction> transactions) =>
-        transactions.Any(static one => !one.If.IsEmpty || one.Then.Any(ReadsRows) || one.Else.Any(ReadsRows));
+        transactions.Any(static transaction =>
+            !transaction.If.IsEmpty || transaction.Then.Any(ReadsRows) || transaction.Else.Any(ReadsRows)
+        );
 
     /// <summary>
     /// Counts a transaction lazily, one row per step of the enumeration, so that the caller can stop early.
     /// </summary>
-    public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
+    public IEnumerable<bool> Add(Transaction transaction) =>
+        CountBranches(transaction.If, transaction.Then, transaction.Else);
 
     private static bool ScansRanges(
         ImmutableArray<Condition> conditions,
@@ -111,98 +121,103 @@ public sealed class TransactionWork(IRowReader rows)
     private static bool IsBefore(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
         end.IsEmpty || key.Span.SequenceCompareTo(end.Span) < 0;
 
-    private IEnumerable<bool> Add(
+    private IEnumerable<bool> CountBranches(
         ImmutableArray<Condition> conditions,
         ImmutableArray<Operation> then,
         ImmutableArray<Operation> otherwise
-    ) => conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
+    ) => conditions.SelectMany(CountCondition).Concat(then.Concat(otherwise).SelectMany(CountOperation));
 
-    private IEnumerable<bool> Add(Condition condition)
+    private IEnumerable<bool> CountCondition(Condition condition)
     {
         // A condition with an end applies to all rows of a range.
         if (condition.End is { } end)
         {
-            return ScanAll(condition.Table, new KeyRange(condition.Key, end));
+            return CountWholeRange(condition.Table, new KeyRange(condition.Key, end));
         }
 
-        ExaminedBytes += Measure(condition.Table, condition.Key).Length ?? 0;
-        return Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
+        ExaminedBytes += MarkAsRead(condition.Table, condition.Key).Length ?? 0;
+        return CountValueRead(condition.Table, condition.Key, IsParsed(condition), growth: 0);
     }
 
-    private IEnumerable<bool> Add(Operation operation) =>
+    private IEnumerable<bool> CountOperation(Operation operation) =>
         operation switch
         {
-            Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
-            Operation.Range range => Read(range),
-            Operation.DeleteRange delete => Delete(delete),
-            Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, growth: patch.Value.Length),
-            Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
-            Operation.Append append => Change(append.Table, append.Key, isParsed: false, growth: append.Value.Length),
-            Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
-            Operation.Get get => Read(get.Table, get.Key),
-            Operation.Put put => Put(put),
+            Operation.Choose choose => CountBranches(choose.If, choose.Then, choose.Else),
+            Operation.Range range => CountRangeRead(range),
+            Operation.DeleteRange delete => CountRangeDelete(delete),
+            Operation.Patch patch => CountRewrite(patch.Table, patch.Key, isParsed: true, growth: patch.Value.Length),
+            Operation.Add add => CountRewrite(add.Table, add.Key, isParsed: true, growth: 0),
+            Operation.Append append => CountRewrite(
+                append.Table,
+                append.Key,
+                isParsed: false,
+                growth: append.Value.Length
+            ),
+            Operation.Rewrite rewrite => CountRewrite(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
+            Operation.Get get => CountGet(get.Table, get.Key),
+            Operation.Put put => CountPut(put),
             Operation.Upload upload => upload
                 .Writes.SelectMany(static write => write.Rows)
-                .SelectMany(row => Change(upload.Tables[row.Table].Name, row.Key, isParsed: true, growth: 0)),
+                .SelectMany(row => CountRewrite(upload.Tables[row.Table].Name, row.Key, isParsed: true, growth: 0)),
             _ => [],
         };
 
     /// <summary>
     /// Counts a put. It reads nothing, but later operations on its row will find a value of its length.
     /// </summary>
-    private IEnumerable<bool> Put(Operation.Put put)
+    private IEnumerable<bool> CountPut(Operation.Put put)
     {
-        Find(put.Table, put.Key).Length = put.Value.Length;
+        GetOrAddRow(put.Table, put.Key).Length = put.Value.Length;
         return [];
     }
 
     /// <summary>
     /// Counts an operation that reads a row and stores it again, up to <paramref name="growth"/> bytes longer.
     /// </summary>
-    private IEnumerable<bool> Change(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
+    private IEnumerable<bool> CountRewrite(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
-        var row = Measure(table, key);
+        var row = MarkAsRead(table, key);
         row.IsChanged = true;
         ChangedBytes += row.Length ?? 0;
-        return Visit(table, key, isParsed, growth);
+        return CountValueRead(table, key, isParsed, growth);
     }
 
-    /// <summary>Counts one reading of a row's whole value. Only the visits after the first count as limited.</summary>
-    private IEnumerable<bool> Visit(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
+    /// <summary>Counts one reading of a row's whole value. Only the repeats add to <see cref="Limited"/>.</summary>
+    private IEnumerable<bool> CountValueRead(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
-        var row = Measure(table, key);
+        var row = MarkAsRead(table, key);
         row.Length += growth;
-        AddWork(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
-        row.IsVisited = true;
+        AddWork(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsCounted);
+        row.IsCounted = true;
         return [true];
     }
 
     /// <summary>
     /// Counts a get. It adds no work, because the size limit of results bounds how often a transaction gets a long row.
     /// </summary>
-    private IEnumerable<bool> Read(string table, ReadOnlyMemory<byte> key)
+    private IEnumerable<bool> CountGet(string table, ReadOnlyMemory<byte> key)
     {
-        ExaminedBytes += Measure(table, key).Length ?? 0;
+        ExaminedBytes += MarkAsRead(table, key).Length ?? 0;
         return [true];
     }
 
     /// <summary>Marks a row as read, and looks up the length of its value if that is not known yet.</summary>
-    private VisitedRow Measure(string table, ReadOnlyMemory<byte> key)
+    private VisitedRow MarkAsRead(string table, ReadOnlyMemory<byte> key)
     {
-        var row = Find(table, key);
+        var row = GetOrAddRow(table, key);
         row.Length ??= rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
         row.IsRead = true;
         return row;
     }
 
-    private IEnumerable<bool> Read(Operation.Range range)
+    private IEnumerable<bool> CountRangeRead(Operation.Range range)
     {
         // A read must skip the rows that its transaction has removed, whatever its limit is. So after such a removal,
         // the complete range counts.
         var keys = new KeyRange(range.Start, range.End);
-        var hasLimit = !OverlapsEarlierDelete(range.Table, keys);
+        var mayStopEarly = !OverlapsEarlierDelete(range.Table, keys);
         yield return true;
-        if (hasLimit && range.CountOnly && TryCountFromIndex(range.Table, keys))
+        if (mayStopEarly && range.CountOnly && TryCountFromIndex(range.Table, keys))
         {
             yield break;
         }
@@ -215,7 +230,7 @@ public sealed class TransactionWork(IRowReader rows)
             bytes += row.Key.Length + (range.KeysOnly ? 0 : row.Value.Length);
 
             // A count visits all rows, whatever the limit is.
-            if (!hasLimit || range.CountOnly)
+            if (!mayStopEarly || range.CountOnly)
             {
                 continue;
             }
@@ -229,14 +244,15 @@ public sealed class TransactionWork(IRowReader rows)
         }
     }
 
-    private IEnumerable<bool> Delete(Operation.DeleteRange delete)
+    private IEnumerable<bool> CountRangeDelete(Operation.DeleteRange delete)
     {
         var keys = new KeyRange(delete.Start, delete.End);
 
-        // The first removal of a range is not limited work. One that overlaps it scans the same rows again, and is.
+        // The first removal of a range adds only to Total. One that overlaps it scans the same rows again, and so adds
+        // to Limited too.
         var isRepeated = OverlapsEarlierDelete(delete.Table, keys);
         _deletes.Add(delete);
-        return isRepeated ? ScanAll(delete.Table, keys) : ScanToRemove(delete.Table, keys);
+        return isRepeated ? CountWholeRange(delete.Table, keys) : CountRemoval(delete.Table, keys);
     }
 
     /// <summary>
@@ -252,7 +268,7 @@ public sealed class TransactionWork(IRowReader rows)
 
     // Counts the rows that a range delete removes, in steps. SkippedTombstones is a running total of the current
     // thread, so the difference of two readings is what one step has skipped.
-    private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
+    private IEnumerable<bool> CountRemoval(string table, KeyRange keys)
     {
         var hasMoreRows = true;
         while (hasMoreRows && Total < MaxRemovalWork)
@@ -272,7 +288,7 @@ public sealed class TransactionWork(IRowReader rows)
         );
 
     /// <summary>Counts a whole range. Each range is scanned once, however often it is named.</summary>
-    private IEnumerable<bool> ScanAll(string table, KeyRange keys)
+    private IEnumerable<bool> CountWholeRange(string table, KeyRange keys)
     {
         var name = (table, TextOf(keys.Start), TextOf(keys.End));
         if (_costByRange.TryGetValue(name, out var cost))
@@ -282,13 +298,14 @@ public sealed class TransactionWork(IRowReader rows)
         }
         else
         {
-            var (work, bytes) = (Total, ExaminedBytes);
+            var workBefore = Total;
+            var bytesBefore = ExaminedBytes;
             foreach (var _ in Scan(table, keys, descending: false))
             {
                 yield return true;
             }
 
-            _costByRange[name] = (Total - work, ExaminedBytes - bytes);
+            _costByRange[name] = (Total - workBefore, ExaminedBytes - bytesBefore);
         }
 
         yield return true;
@@ -324,7 +341,7 @@ public sealed class TransactionWork(IRowReader rows)
         }
     }
 
-    private VisitedRow Find(string table, ReadOnlyMemory<byte> key)
+    private VisitedRow GetOrAddRow(string table, ReadOnlyMemory<byte> key)
     {
         var name = (table, TextOf(key));
         if (!_visited.TryGetValue(name, out var row))
@@ -365,8 +382,9 @@ public sealed class TransactionWork(IRowReader rows)
         public bool IsRead { get; set; }
 
         /// <summary>Whether a reading of its value was counted as work, which that of a get is not.</summary>
-        public bool IsVisited { get; set; }
+        public bool IsCounted { get; set; }
 
+        /// <summary>Whether an operation changes a part of it, and so stores it again in full.</summary>
         public bool IsChanged { get; set; }
     }
 }

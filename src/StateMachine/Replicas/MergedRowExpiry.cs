@@ -15,16 +15,15 @@ public static class MergedRowExpiry
     {
         if (!row.IsBranched)
         {
-            // A row in the older form expires as a whole. Without any live writes it no longer exists. A row that never
-            // expires has the expiry null, for which the comparison is false.
-            return row.Exists && HeadOf(row.Head).ExpiryOf(row.Last.Time) <= now
+            // A row in the older form expires as a whole. Without any live writes it no longer exists.
+            return row.Exists && HasExpired(row.Last, row.Head, now)
                 ? new MergedRow(row.Seen, writes: [], row.Last, row.Head, row.Columns)
                 : row;
         }
 
         // WithHeads removes a branch whose head is mapped to null.
-        return row.Branches.Any(branch => ExpiryOf(branch.Stamp, branch.Head) <= now)
-            ? row.WithHeads((stamp, head) => ExpiryOf(stamp, head) <= now ? (ReadOnlyMemory<byte>?)null : head)
+        return row.Branches.Any(branch => HasExpired(branch.Stamp, branch.Head, now))
+            ? row.WithHeads((stamp, head) => HasExpired(stamp, head, now) ? (ReadOnlyMemory<byte>?)null : head)
             : row;
     }
 
@@ -36,12 +35,10 @@ public static class MergedRowExpiry
             return row.Version;
         }
 
-        // long.MaxValue stands for never, so that a branch without an expiry wins.
-        var expiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? long.MaxValue);
-        var content = HeadOf(row.Head).WithExpiry(expiry == long.MaxValue ? null : expiry, row.Last.Time) with
-        {
-            Value = row.Json(),
-        };
+        const long Never = long.MaxValue;
+        var latestExpiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? Never);
+        var head = HeadOf(row.Head).WithExpiry(latestExpiry == Never ? null : latestExpiry, row.Last.Time);
+        var content = head with { Value = row.Json() };
         return new RowVersion(row.Last, IsDelete: false, content.Encode());
     }
 
@@ -52,13 +49,10 @@ public static class MergedRowExpiry
     /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
     public static long ExpirySetAt(MergedRow row) =>
         row.Branches.Max(static branch =>
-            // ExpiryChangedAt is 0 if the branch's own write has set the expiry.
-            HeadOf(branch.Head).ExpiryChangedAt
-                is > 0
-                    and var changed
-                ? changed
-                : branch.Stamp.Time
-        );
+        {
+            var changedAt = ExpiryChangedAtOf(branch);
+            return changedAt > 0 ? changedAt : branch.Stamp.Time;
+        });
 
     /// <summary>
     /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
@@ -79,46 +73,55 @@ public static class MergedRowExpiry
             return merged;
         }
 
-        // The dropped branches whose expiry is newer than that of a surviving one. The change may be older than the
-        // dropped branch's own write: a first patch may have taken it over, and a second one then replaces that patch.
-        var oldestKept = merged
-            .Branches.Select(static branch => HeadOf(branch.Head).ExpiryChangedAt)
+        // Only a change after this time can be newer than the expiry of some surviving branch.
+        var oldestSurvivingChange = merged
+            .Branches.Select(ExpiryChangedAtOf)
             .Where(static changedAt => changedAt > 0)
             .DefaultIfEmpty(long.MaxValue)
             .Min();
-        var lostChanges = one
+        var droppedWithNewerExpiry = one
             .Branches.Concat(other.Branches)
-            .Where(branch => HeadOf(branch.Head).ExpiryChangedAt > oldestKept && !merged.Writes.Contains(branch.Stamp))
+            .Where(branch => ExpiryChangedAtOf(branch) > oldestSurvivingChange && !merged.Writes.Contains(branch.Stamp))
             .OrderBy(static branch => branch.Stamp)
             .ToList();
-        return lostChanges.Count == 0 ? merged : MapHeads(merged, Inherit);
-
-        // A surviving branch takes over the expiry of a dropped branch that it was built on, under three conditions.
-        // Its head says when its expiry was set, as that of a patch which inherited it does. The dropped branch's
-        // expiry was changed after that. And both have the same creation time, so the row was not recreated in between.
-        ReplicaValue Inherit(Stamp stamp, ReplicaValue head)
+        if (droppedWithNewerExpiry.Count == 0)
         {
-            var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;
-            foreach (var branch in lostChanges.Where(branch => seen.Has(branch.Stamp)))
-            {
-                var changed = HeadOf(branch.Head);
-                if (
-                    head.ExpiryChangedAt > 0
-                    && changed.ExpiryChangedAt > head.ExpiryChangedAt
-                    && changed.Created == head.Created
-                )
-                {
-                    head = head.WithExpiry(changed.ExpiryOf(branch.Stamp.Time), stamp.Time) with
-                    {
-                        ExpiryChangedAt = changed.ExpiryChangedAt,
-                    };
-                }
-            }
-
-            return head;
+            return merged;
         }
+
+        return MapHeads(merged, (stamp, head) => InheritExpiry(merged, stamp, head, droppedWithNewerExpiry));
     }
 
+    /// <summary>Gives a surviving branch's head the newest expiry of the dropped branches that it replaced.</summary>
+    private static ReplicaValue InheritExpiry(MergedRow merged, Stamp survivor, ReplicaValue head, List<Branch> dropped)
+    {
+        var builtOn = merged.Branches.First(branch => branch.Stamp == survivor).Seen;
+        foreach (var replaced in dropped.Where(branch => builtOn.Has(branch.Stamp)))
+        {
+            var replacedHead = HeadOf(replaced.Head);
+            var isSetByOwnWrite = head.ExpiryChangedAt <= 0;
+            var isReplacedNewer = replacedHead.ExpiryChangedAt > head.ExpiryChangedAt;
+            var wasRecreated = replacedHead.Created != head.Created;
+            if (!isSetByOwnWrite && isReplacedNewer && !wasRecreated)
+            {
+                var expiry = replacedHead.ExpiryOf(replaced.Stamp.Time);
+                head = head.WithExpiry(expiry, survivor.Time) with { ExpiryChangedAt = replacedHead.ExpiryChangedAt };
+            }
+        }
+
+        return head;
+    }
+
+    /// <summary>
+    /// When a branch's expiry was set, if that was by a later change, or by an earlier write from which a patch has
+    /// inherited it. It is 0 if the branch's own write has set the expiry.
+    /// </summary>
+    private static long ExpiryChangedAtOf(Branch branch) => HeadOf(branch.Head).ExpiryChangedAt;
+
+    private static bool HasExpired(in Stamp stamp, ReadOnlyMemory<byte> head, long now) =>
+        ExpiryOf(stamp, head) is { } expiry && expiry <= now;
+
+    // Null for never.
     private static long? ExpiryOf(in Stamp stamp, ReadOnlyMemory<byte> head) => HeadOf(head).ExpiryOf(stamp.Time);
 
     // An empty head counts as an unknown creation time, one write, and no expiry.

@@ -119,29 +119,37 @@ public static class ReplicaRecord
     /// </returns>
     public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
     {
-        var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
-        // A write adds its own origin, and those in the context that its client sent. It may take the row to 200
-        // origins (half of MaxOrigins) at once. Beyond that it may add only one, up to the limit. So a row with 10
-        // origins may grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
-        var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
-        if (row.Seen.Origins.Length > allowedOrigins)
+        if (row.Seen.Origins.Length > AllowedOrigins(before, isDelete) || ExceedsColumnLimits(row, before))
         {
             return null;
         }
 
-        if (row.Merged is { Columns: var columns })
-        {
-            // Merges may have taken the row beyond the limit of columns, or that of bytes below. It can then still be
-            // written, as long as it does not grow.
-            var allowedColumns = Math.Max(MaxColumns, before.Merged?.Columns.Count ?? 0);
-            if (columns.Count > allowedColumns || !columns.Keys.All(name => name.Length <= MaxColumnNameLength))
-            {
-                return null;
-            }
-        }
-
+        // Merges may have taken the row beyond the limit. It can then still be written, as long as it does not grow.
         var record = Encode(row);
         return record.Length <= MaxBytes || record.Length <= Encode(before).Length ? record : null;
+    }
+
+    /// <summary>
+    /// How many origins a row may have after a write, which adds its own origin and those in its client's context. A
+    /// write may take the row to half the limit at once, and beyond that add only one. So a row with 10 origins may
+    /// grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
+    /// </summary>
+    private static int AllowedOrigins(RowVersions before, bool isDelete)
+    {
+        var limit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
+        return Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, limit));
+    }
+
+    private static bool ExceedsColumnLimits(RowVersions row, RowVersions before)
+    {
+        if (row.Merged is not { Columns: var columns })
+        {
+            return false;
+        }
+
+        // A row that merges have taken beyond the limit may keep its number of columns.
+        var allowedColumns = Math.Max(MaxColumns, before.Merged?.Columns.Count ?? 0);
+        return columns.Count > allowedColumns || columns.Keys.Any(static name => name.Length > MaxColumnNameLength);
     }
 
     /// <summary>Reads a record of any kind.</summary>
@@ -156,26 +164,26 @@ public static class ReplicaRecord
 
         var reader = new SpanReader(record.Span, "record of a leaderless row");
         var kind = ReadKind(ref reader);
-        if (kind == One)
+        return kind switch
         {
-            return RowVersions.Of(VersionVector.Empty, [ReadVersion(record[reader.Offset..])]);
-        }
+            One => RowVersions.Of(VersionVector.Empty, [ReadVersion(record[reader.Offset..])]),
+            Merged => RowVersions.Of(MergedRowCodec.Read(ref reader)),
+            Branched => RowVersions.Of(MergedRowCodec.ReadBranched(ref reader)),
+            _ => ReadSeveral(ref reader, record),
+        };
+    }
 
-        if (kind is Merged or Branched)
-        {
-            return RowVersions.Of(
-                kind == Merged ? MergedRowCodec.Read(ref reader) : MergedRowCodec.ReadBranched(ref reader)
-            );
-        }
-
+    // Reads the rest of a record with a version vector and any number of versions, whose contents are slices of it.
+    private static RowVersions ReadSeveral(scoped ref SpanReader reader, ReadOnlyMemory<byte> record)
+    {
         var origins = new (ulong, long)[reader.U16("origin count")];
-        for (var at = 0; at < origins.Length; at++)
+        for (var index = 0; index < origins.Length; index++)
         {
-            origins[at] = ((ulong)reader.I64("origin"), reader.I64("number"));
+            origins[index] = ((ulong)reader.I64("origin"), reader.I64("number"));
         }
 
         var versions = ImmutableArray.CreateBuilder<RowVersion>(reader.U16("version count"));
-        for (var at = 0; at < versions.Capacity; at++)
+        for (var index = 0; index < versions.Capacity; index++)
         {
             var length = reader.U32("version length");
             var start = reader.Offset;
@@ -234,36 +242,32 @@ public static class ReplicaRecord
             return mine;
         }
 
-        // Two records of kind 1 (the rule "newest"): the version with the later stamp wins, without decoding more.
+        // Under the rule "newest", each record has one version, and the later stamp wins.
         if (OnlyVersionOf(mine) is { } myVersion && OnlyVersionOf(other) is { } otherVersion)
         {
             return myVersion >= otherVersion ? mine : other;
         }
 
-        var left = TryRead(mine);
-        var right = TryRead(other);
-        if (left is null || right is null)
+        var myRow = TryRead(mine);
+        var otherRow = TryRead(other);
+        if (myRow is null && otherRow is null)
         {
-            if (left is not null)
-            {
-                return mine;
-            }
-
             // Of two unreadable records, all replicas keep the same one.
-            return right is null && mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
+            return mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
         }
 
-        // Kind 3: merged, without branches.
-        if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two)
+        if (myRow is null || otherRow is null)
         {
-            if (FirstWinsUnchanged(one, two) is { } firstWins)
-            {
-                return firstWins ? mine : other;
-            }
+            return myRow is null ? other : mine;
+        }
+
+        if (FindWinnerInOlderForm(myRow, otherRow) is { } winner)
+        {
+            return ReferenceEquals(winner, myRow) ? mine : other;
         }
 
         // Return one of the inputs if the result equals it, so that the caller can tell that nothing was added.
-        var merged = Encode(MergeVersions(left, right));
+        var merged = Encode(MergeVersions(myRow, otherRow));
         if (merged.AsSpan().SequenceEqual(mine.Span))
         {
             return mine;
@@ -287,9 +291,9 @@ public static class ReplicaRecord
         }
 
         // The count of versions follows the version vector, which has 16 bytes for each origin.
-        var at = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
+        var countOffset = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
         // A truncated record counts as one version.
-        return record.Length < at + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[at..]);
+        return record.Length < countOffset + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[countOffset..]);
     }
 
     /// <summary>The hash by which replicas compare records; 0 for an unknown row.</summary>
@@ -306,24 +310,29 @@ public static class ReplicaRecord
             : (long)HashOf(record);
 
     /// <summary>
-    /// Of two merged rows without branches, one that has seen all writes of the other wins as it is. A sweep may have
-    /// emptied the columns of its tombstone (<see cref="Tombstones.WithoutColumns"/>), and a merge column by column
-    /// would bring them back.
+    /// Of two merged rows in the older form without branches, one that has seen all writes of the other wins as it is.
+    /// A sweep may have emptied the columns of its tombstone (<see cref="Tombstones.WithoutColumns"/>), and a merge
+    /// column by column would bring them back.
     /// </summary>
-    /// <returns>True if the first wins, false if the second does, and null if they must be merged.</returns>
-    private static bool? FirstWinsUnchanged(MergedRow first, MergedRow second)
+    /// <returns>One of the two; null if they must be merged, or if either has another form.</returns>
+    private static RowVersions? FindWinnerInOlderForm(RowVersions left, RowVersions right)
     {
-        var firstHasSeenAll = first.Seen.Covers(second.Seen);
-        var secondHasSeenAll = second.Seen.Covers(first.Seen);
-        if (firstHasSeenAll != secondHasSeenAll)
+        if (left.Merged is not { IsBranched: false } leftRow || right.Merged is not { IsBranched: false } rightRow)
         {
-            return firstHasSeenAll;
+            return null;
+        }
+
+        var leftHasSeenAll = leftRow.Seen.Covers(rightRow.Seen);
+        var rightHasSeenAll = rightRow.Seen.Covers(leftRow.Seen);
+        if (leftHasSeenAll != rightHasSeenAll)
+        {
+            return leftHasSeenAll ? left : right;
         }
 
         // If both have seen the same writes, the one that has dropped its columns wins.
-        if (firstHasSeenAll && first.Columns.IsEmpty != second.Columns.IsEmpty)
+        if (leftHasSeenAll && leftRow.Columns.IsEmpty != rightRow.Columns.IsEmpty)
         {
-            return first.Columns.IsEmpty;
+            return leftRow.Columns.IsEmpty ? left : right;
         }
 
         return null;
@@ -352,17 +361,25 @@ public static class ReplicaRecord
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);
 
-    /// <summary>
-    /// The version of a valid record of kind 1; null for any other record. It checks the bytes first, so that reading
-    /// them can't throw: the flags are 0 or 1, a time and an origin of 8 bytes each follow, and the time is positive.
-    /// </summary>
-    private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
-        record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]
-        && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0
-        && ReadVersion(record[HeadLength..]) is var version
-        && IsReadable(version)
-            ? version
-            : null;
+    /// <summary>The version of a valid record of kind 1; null for any other record. It never throws.</summary>
+    private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record)
+    {
+        var bytes = record.Span;
+        if (bytes is not [Format, One, var flags, ..] || bytes.Length < HeadLength + VersionHeadLength)
+        {
+            return null;
+        }
+
+        // ReadVersion would throw for these.
+        var time = BinaryPrimitives.ReadInt64LittleEndian(bytes[(HeadLength + 1)..]);
+        if (flags > Deleted || time <= 0)
+        {
+            return null;
+        }
+
+        var version = ReadVersion(record[HeadLength..]);
+        return IsReadable(version) ? version : null;
+    }
 
     private static byte ReadKind(scoped ref SpanReader reader)
     {

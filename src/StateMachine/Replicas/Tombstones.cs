@@ -73,22 +73,30 @@ public static class Tombstones
     /// columns from the last.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
-    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
-        ReplicaRecord.Read(record).Merged switch
+    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record)
+    {
+        if (ReplicaRecord.Read(record).Merged is not { } row)
         {
-            // An expired row in the form with branches, where each concurrent write has a branch with its own columns.
-            // Exists only says that no delete has removed those writes, and ignores their expiry. WithHeads removes
-            // each branch for which the callback returns null, so here all. Unlike the next case, it keeps this form
-            // and the state of the sums, which a write that recreates the row needs to cancel the old amounts.
-            { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
-                RowVersions.Of(row.WithHeads(static (_, _) => null))
-            ),
-            // A row in the older form without branches, which keeps its columns even after a delete. Keep only its
-            // version vector and the stamp of its last write.
-            { Columns.IsEmpty: false } row => ReplicaRecord.Encode(
-                RowVersions.Of(new MergedRow(row.Seen, writes: [], row.Last, head: default, MergedRow.None.Columns))
-            ),
-            // The row is not a merged one, or has no columns left.
-            _ => null,
-        };
+            return null;
+        }
+
+        // In the newer form, each write has a branch with its own columns. A delete has removed them already, but a row
+        // that has only expired still has them, and still counts as existing.
+        if (row is { IsBranched: true, Exists: true })
+        {
+            // Mapping a branch's head to null removes the branch. The state of the sums stays, because a write that
+            // recreates the row needs it to cancel the old amounts.
+            var withoutBranches = row.WithHeads(static (_, _) => null);
+            return ReplicaRecord.Encode(RowVersions.Of(withoutBranches));
+        }
+
+        if (row.Columns.IsEmpty)
+        {
+            return null;
+        }
+
+        // The older form keeps its columns even after a delete. Keep only its version vector and its last stamp.
+        var emptied = new MergedRow(row.Seen, writes: [], row.Last, head: default, MergedRow.None.Columns);
+        return ReplicaRecord.Encode(RowVersions.Of(emptied));
+    }
 }

@@ -18,39 +18,41 @@ internal static class ByteDelta
     /// <returns>False, after writing only a part, if they would be longer than <paramref name="maxLength"/>.</returns>
     public static bool TryWrite(ByteWriter writer, ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, int maxLength)
     {
-        var offsets = new Dictionary<ulong, int>(source.Length / BlockLength);
-        for (var offset = 0; offset + BlockLength <= source.Length; offset += BlockLength)
-        {
-            offsets.TryAdd(XxHash3.HashToUInt64(source.Slice(offset, BlockLength)), offset);
-        }
+        var sourceOffsetByHash = IndexBlocks(source);
 
-        // The steps so far cover the target up to "done". The search for the next common block has got to "at".
-        var done = 0;
-        var at = 0;
-        var room = maxLength;
-        while (at + BlockLength <= target.Length && at - done <= room)
+        // The steps so far build the target up to "covered". The bytes from there to "position" have no match in the
+        // source, and become the literal of the next step.
+        var covered = 0;
+        var position = 0;
+        var bytesLeft = maxLength;
+        while (position + BlockLength <= target.Length && position - covered <= bytesLeft)
         {
-            var block = target.Slice(at, BlockLength);
-            if (!offsets.TryGetValue(XxHash3.HashToUInt64(block), out var from) || !source[from..].StartsWith(block))
+            var block = target.Slice(position, BlockLength);
+            var isInSource =
+                sourceOffsetByHash.TryGetValue(XxHash3.HashToUInt64(block), out var sourceOffset)
+                && source[sourceOffset..].StartsWith(block);
+            if (!isInSource)
             {
-                at++;
+                position++;
                 continue;
             }
 
             // The common range may start before the block, and usually ends far behind it.
-            while (at > done && from > 0 && target[at - 1] == source[from - 1])
+            while (position > covered && sourceOffset > 0 && target[position - 1] == source[sourceOffset - 1])
             {
-                at--;
-                from--;
+                position--;
+                sourceOffset--;
             }
 
-            var length = target[at..].CommonPrefixLength(source[from..]);
-            room -= WriteStep(writer, target[done..at], from, length);
-            at += length;
-            done = at;
+            var length = target[position..].CommonPrefixLength(source[sourceOffset..]);
+            bytesLeft -= WriteStep(writer, literal: target[covered..position], sourceOffset, length);
+            position += length;
+            covered = position;
         }
 
-        return target.Length - done <= room && WriteStep(writer, target[done..], offset: 0, length: 0) <= room;
+        // The last step has only a literal: the rest of the target.
+        var rest = target[covered..];
+        return rest.Length <= bytesLeft && WriteStep(writer, rest, offset: 0, length: 0) <= bytesLeft;
     }
 
     /// <summary>Builds the target, whose length is known.</summary>
@@ -74,6 +76,18 @@ internal static class ByteDelta
 
         reader.Require(rest.IsEmpty, "the target is too short");
         return target;
+    }
+
+    // Maps the hash of each block of the source to the offset of the first block with that hash.
+    private static Dictionary<ulong, int> IndexBlocks(ReadOnlySpan<byte> source)
+    {
+        var offsets = new Dictionary<ulong, int>(source.Length / BlockLength);
+        for (var offset = 0; offset + BlockLength <= source.Length; offset += BlockLength)
+        {
+            offsets.TryAdd(XxHash3.HashToUInt64(source.Slice(offset, BlockLength)), offset);
+        }
+
+        return offsets;
     }
 
     // Returns the length of the step.

@@ -22,12 +22,9 @@ internal static class ColumnConflicts
     {
         if (!side.Exists)
         {
-            // This side has deleted the row. An update beats a concurrent delete.
-            // The delete loses to the other side's latest write that it had not seen, unless that side knew of it.
-            var delete = side.Last;
-            if (!otherSide.Seen.Has(delete) && otherSide.Writes.Any(write => !side.Seen.Has(write)))
+            if (FindWinnerOverDelete(side, otherSide) is { } update)
             {
-                yield return (delete, otherSide.Writes.Last(write => !side.Seen.Has(write)));
+                yield return (side.Last, update);
             }
 
             yield break;
@@ -37,50 +34,40 @@ internal static class ColumnConflicts
         {
             switch (column, otherSide.Columns.GetValueOrDefault(name))
             {
-                // Both have a plain value: the later one wins. A removed column has no JSON, and counts as empty.
-                case (MergedColumn.Latest value, MergedColumn.Latest rival)
-                    when Loses(new(value.Stamp, value.Json ?? default), new(rival.Stamp, rival.Json ?? default)):
-                    yield return (value.Stamp, rival.Stamp);
-                    break;
-                // The column was dropped and added again with another merge rule, so the two sides store it in
-                // different forms (Rank identifies the form). The form with the later concurrent write wins, but only
-                // in rows of the newer encoding, which keeps a branch for each concurrent write.
-                case (_, { } rival) when rival.Rank != column.Rank && (side.IsBranched || otherSide.IsBranched):
-                    // For each side: its latest write of the column that the other side has not seen.
-                    var lost = column.LatestUnseen(side.Seen, otherSide.Seen);
-                    var winner = rival.LatestUnseen(otherSide.Seen, side.Seen);
-                    // A time up to BeforeWrites is that of a default, which no client wrote, or means that there is no
-                    // such write. Nothing is lost then.
-                    if (lost.Time > MergedEdit.BeforeWrites && lost < winner)
+                // Two plain values: the later one wins. A removed column has no JSON, and counts as empty.
+                case (MergedColumn.Latest own, MergedColumn.Latest rival):
+                    if (Loses(own.Stamp, own.Json ?? default, rival.Stamp, rival.Json ?? default, otherSide))
                     {
-                        yield return (lost, winner);
+                        yield return (own.Stamp, rival.Stamp);
                     }
 
                     break;
-                // A map: each member is a plain value of its own. Sums and sets merge without a loss.
-                case (MergedColumn.Collection { IsMap: true } map, MergedColumn.Collection rivalMap):
-                    foreach (var members in map.Items.Differences(rivalMap.Items))
+                case (_, { } rival) when HaveCompetingForms(column, rival, side, otherSide):
+                    if (FindLossOfForm(column, rival, side, otherSide) is { } loss)
                     {
-                        if (
-                            members is ({ LastWrite: var write }, { LastWrite: var rivalWrite })
-                            && !side.Seen.Has(rivalWrite.Key)
-                            && Loses(write, rivalWrite)
-                        )
+                        yield return loss;
+                    }
+
+                    break;
+                // Two maps: each member is a plain value of its own. Sums and sets merge without a loss.
+                case (MergedColumn.Collection { IsMap: true } map, MergedColumn.Collection rivalMap):
+                    foreach (var (member, rivalMember) in map.Items.Differences(rivalMap.Items))
+                    {
+                        if (FindLossOfMember(member, rivalMember, side, otherSide) is { } memberLoss)
                         {
-                            yield return (write.Key, rivalWrite.Key);
+                            yield return memberLoss;
                         }
                     }
 
                     break;
             }
         }
-
-        // A write (its stamp and value) loses if it is earlier, the other side has not seen it, and the values differ.
-        bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> own, KeyValuePair<Stamp, ReadOnlyMemory<byte>> other) =>
-            own.Key < other.Key && !otherSide.Seen.Has(own.Key) && !own.Value.Span.SequenceEqual(other.Value.Span);
     }
 
-    /// <summary>Whether a row still has a value from a write that could lose.</summary>
+    /// <summary>
+    /// Whether a write is the row's last one, or still has a plain value or a member of a map in it. Sums and sets are
+    /// ignored, because they merge without a loss.
+    /// </summary>
     public static bool HasValueFrom(MergedRow row, Stamp write) =>
         row.Last == write
         || row.Columns.Values.Any(column =>
@@ -89,8 +76,83 @@ internal static class ColumnConflicts
                 MergedColumn.Latest latest => latest.Stamp == write,
                 MergedColumn.Collection { IsMap: true } map => map
                     .Items.SelectMany(static item => item.Writes)
-                    .Any(one => one.Key == write),
+                    .Any(memberWrite => memberWrite.Key == write),
                 _ => false,
             }
         );
+
+    /// <summary>
+    /// An update beats a concurrent delete. Returns the other side's latest write that the delete had not seen; null if
+    /// there is none, or if the other side knew of the delete.
+    /// </summary>
+    private static Stamp? FindWinnerOverDelete(MergedRow deleted, MergedRow otherSide)
+    {
+        var delete = deleted.Last;
+        if (otherSide.Seen.Has(delete) || otherSide.Writes.All(write => deleted.Seen.Has(write)))
+        {
+            return null;
+        }
+
+        return otherSide.Writes.Last(write => !deleted.Seen.Has(write));
+    }
+
+    /// <summary>
+    /// Whether the sides store a column in different forms (plain value, sum, set or map; <c>Rank</c> identifies it),
+    /// because it was dropped and added again with another merge rule. Forms compete by their writes only in the newer
+    /// encoding of rows, which has a branch for each concurrent write.
+    /// </summary>
+    private static bool HaveCompetingForms(MergedColumn own, MergedColumn rival, MergedRow side, MergedRow otherSide) =>
+        rival.Rank != own.Rank && (side.IsBranched || otherSide.IsBranched);
+
+    /// <summary>Of two forms, the one wins that has the later write which the other side has not seen.</summary>
+    private static (Stamp Lost, Stamp Winner)? FindLossOfForm(
+        MergedColumn own,
+        MergedColumn rival,
+        MergedRow side,
+        MergedRow otherSide
+    )
+    {
+        var ownWrite = own.LatestUnseen(side.Seen, otherSide.Seen);
+        var rivalWrite = rival.LatestUnseen(otherSide.Seen, side.Seen);
+        // A time up to BeforeWrites is that of a default, or means that there is no unseen write.
+        var isClientsWrite = ownWrite.Time > MergedEdit.BeforeWrites;
+        if (isClientsWrite && ownWrite < rivalWrite)
+        {
+            return (ownWrite, rivalWrite);
+        }
+
+        return null;
+    }
+
+    /// <summary>Compares the last writes of a map's member. A member is null on a side that lacks it.</summary>
+    private static (Stamp Lost, Stamp Winner)? FindLossOfMember(
+        Item? member,
+        Item? rivalMember,
+        MergedRow side,
+        MergedRow otherSide
+    )
+    {
+        if (member is null || rivalMember is null)
+        {
+            return null;
+        }
+
+        var (ownWrite, ownValue) = member.Value.LastWrite;
+        var (rivalWrite, rivalValue) = rivalMember.Value.LastWrite;
+        if (!side.Seen.Has(rivalWrite) && Loses(ownWrite, ownValue, rivalWrite, rivalValue, otherSide))
+        {
+            return (ownWrite, rivalWrite);
+        }
+
+        return null;
+    }
+
+    /// <summary>A write loses if it is earlier, the other side has not seen it, and the values differ.</summary>
+    private static bool Loses(
+        Stamp ownWrite,
+        ReadOnlyMemory<byte> ownValue,
+        Stamp rivalWrite,
+        ReadOnlyMemory<byte> rivalValue,
+        MergedRow otherSide
+    ) => ownWrite < rivalWrite && !otherSide.Seen.Has(ownWrite) && !ownValue.Span.SequenceEqual(rivalValue.Span);
 }

@@ -48,22 +48,21 @@ public static class ConflictRecord
         return hasLaterWriteOfOrigin ? seen : seen.Without(stamp.Origin);
     }
 
-    /// <summary>
-    /// Returns the winners of a stored lost version together with further ones; null if that changes nothing. Only the
-    /// earliest winner of each origin is kept. Winners serve to ask whether a writer had seen any of them, and a writer
-    /// that has not seen an origin's earliest one has seen no later one either.
-    /// </summary>
+    /// <summary>Adds further winners to those of a stored lost version.</summary>
+    /// <returns>All its winners; null if the stored version need not change.</returns>
     public static VersionVector? AddWinners(SharedRecord stored, VersionVector further)
     {
-        var known = WinnersOf(stored);
+        var recorded = WinnersOf(stored);
 
-        // In the vector of a shared row, the number of a write is its time.
-        var all = VersionVector.Of(
-            known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(static one => one.Origin)
-        );
+        // Only the earliest winner of each origin is kept (an entry's number is its write's time). Winners serve to ask
+        // whether a writer had seen any of them, and one that has not seen the earliest has seen no later one either.
+        var earliestFirst = recorded.Origins.Concat(further.Origins).OrderBy(static winner => winner.Number);
+        var combined = VersionVector.Of(earliestFirst.DistinctBy(static winner => winner.Origin));
+
         // A version that was stored without winners lost to unknown writes. A partial list would pass for the complete
         // one, so it gets none.
-        return known.Origins.IsEmpty || all.Equals(known) ? null : all;
+        var hasUnknownWinners = recorded.Origins.IsEmpty;
+        return hasUnknownWinners || combined.Equals(recorded) ? null : combined;
     }
 
     /// <summary>
@@ -84,7 +83,9 @@ public static class ConflictRecord
         var stamp = Stamp.At(time.GetInt64(), SiteNames.ParseOrigin(root.GetProperty("site").GetString()!));
         var seen = root.TryGetProperty("to", out var winners)
             ? VersionVector.Of(
-                winners.EnumerateObject().Select(static one => (SiteNames.ParseOrigin(one.Name), one.Value.GetInt64()))
+                winners
+                    .EnumerateObject()
+                    .Select(static winner => (SiteNames.ParseOrigin(winner.Name), winner.Value.GetInt64()))
             )
             : VersionVector.Empty;
         var content = root.TryGetProperty("value", out var value) ? JsonMarshal.GetRawUtf8Value(value).ToArray() : null;

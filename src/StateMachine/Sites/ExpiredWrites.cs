@@ -17,6 +17,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// at B keeps a row alive until 10:09, and A expires it at 10:05. When B's record arrives, 10:09 is later than the
 /// listed 10:05, so A restores the write. A site of an older version lists nothing, so what expires there is removed
 /// for good, and all sites still end with the same rows.
+/// <para>
+/// The list is part of the record's <c>Expiries</c>, which map stamps to deadlines. Whoever changes a record first
+/// computes the expiries of its live writes, and then calls <see cref="AfterMerge"/>, <see cref="AfterWrite"/> or
+/// <see cref="AfterExpiry"/> to add the expired ones. <c>Merged</c> is set only for a row that is merged by columns.
+/// </para>
 /// </remarks>
 internal static class ExpiredWrites
 {
@@ -45,12 +50,7 @@ internal static class ExpiredWrites
             return record.Versions;
         }
 
-        var renewed = ListedIn(record)
-            .Where(stamp =>
-                other.Expiries.Of(stamp) is { IsTimed: true } later
-                && later.Deadline > record.Expiries.Of(stamp).Deadline
-            )
-            .ToList();
+        var renewed = ListedIn(record).Where(write => HasLaterDeadline(other, record, write)).ToList();
         // The values of those writes are gone from this record, so they are taken from the other one.
         return record.Versions.Merged is null && other.Versions.Merged is null
             ? ReviveVersions(record.Versions, other.Versions, renewed)
@@ -63,21 +63,21 @@ internal static class ExpiredWrites
     /// </summary>
     /// <param name="expiries">The expiries of the merge's result.</param>
     /// <param name="merged">The result.</param>
-    /// <param name="one">One record.</param>
+    /// <param name="first">One record.</param>
     /// <param name="other">The other one.</param>
-    public static Expiries AfterMerge(Expiries expiries, RowVersions merged, SharedRecord one, SharedRecord other)
+    public static Expiries AfterMerge(Expiries expiries, RowVersions merged, SharedRecord first, SharedRecord other)
     {
-        if (one.Expiries.IsEmpty && other.Expiries.IsEmpty)
+        if (first.Expiries.IsEmpty && other.Expiries.IsEmpty)
         {
             return expiries;
         }
 
-        var expired = ExpiredWithTombstone(one)
-            .Union(ExpiredWithTombstone(other))
+        var expired = AllExpiredIn(first)
+            .Union(AllExpiredIn(other))
             .Where(stamp =>
-                !IsInRow(merged, stamp) && !IsRemovedForGood(one, stamp) && !IsRemovedForGood(other, stamp)
+                !IsInRow(merged, stamp) && !IsRemovedForGood(first, stamp) && !IsRemovedForGood(other, stamp)
             );
-        return AddToList(expiries, expired, one.Expiries.With(other.Expiries));
+        return AddToList(expiries, expired, first.Expiries.With(other.Expiries));
     }
 
     /// <summary>
@@ -94,6 +94,9 @@ internal static class ExpiredWrites
         CanList(before.Versions)
             ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries)
             : expiries;
+
+    private static bool HasLaterDeadline(SharedRecord record, SharedRecord than, Stamp write) =>
+        record.Expiries.Of(write) is { IsTimed: true } expiry && expiry.Deadline > than.Expiries.Of(write).Deadline;
 
     private static RowVersions ReviveVersions(RowVersions row, RowVersions source, List<Stamp> renewed)
     {
@@ -122,13 +125,15 @@ internal static class ExpiredWrites
         row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
 
     /// <summary>
-    /// The listed writes, plus an expired version that remains as the row's tombstone, which is one with a deadline.
+    /// All expired writes of a record. A row's last version is not among the listed ones, because it stays in the row
+    /// when it expires: it becomes a tombstone with the same stamp and deadline.
     /// </summary>
-    private static IEnumerable<Stamp> ExpiredWithTombstone(SharedRecord record) =>
-        record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
-        && record.Expiries.Of(last.Stamp).IsTimed
-            ? ListedIn(record).Append(last.Stamp)
-            : ListedIn(record);
+    private static IEnumerable<Stamp> AllExpiredIn(SharedRecord record)
+    {
+        var newest = record.Versions.Newest;
+        var hasExpiredTombstone = record.IsTombstone && record.Expiries.Of(newest!.Stamp).IsTimed;
+        return hasExpiredTombstone ? ListedIn(record).Append(newest!.Stamp) : ListedIn(record);
+    }
 
     // The record has seen the write, and keeps no expiry for it by which it could be revived.
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
@@ -136,5 +141,8 @@ internal static class ExpiredWrites
 
     // Lists the newest of the writes, each with the deadline that it has in the last argument.
     private static Expiries AddToList(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
-        writes.Order().TakeLast(MaximumListed).Aggregate(expiries, (all, one) => all.With(one, deadlines.Of(one)));
+        writes
+            .Order()
+            .TakeLast(MaximumListed)
+            .Aggregate(expiries, (list, write) => list.With(write, deadlines.Of(write)));
 }

@@ -13,26 +13,29 @@ namespace RaftCluster.StateMachine.Sites;
 /// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
 /// <para>
-/// An expiry is never, or a deadline (<c>IsTimed</c>), or the end of a client's lease, which only that lease's site
-/// knows (<c>IsOnClientLease</c>). <c>Expiry.Later</c> orders them in that way, so "never" is its lowest value, and
-/// adds nothing to a merge. For a row that is merged by columns (<c>Merged</c>), the listed stamps are those of its
-/// live concurrent writes (<c>Writes</c>).
+/// An expiry is never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), or the end of a client's lease, which only that
+/// lease's site knows (<c>IsOnClientLease</c>). Of two expiries for one version, a merge keeps the greater in that
+/// order (<c>Expiry.Later</c>). So "never" adds nothing to a merge, although it lasts longest.
+/// </para>
+/// <para>
+/// A row that is merged by columns (<c>Merged</c>) shows one version, which combines its concurrent writes
+/// (<c>Writes</c>). For such a row, the listed stamps are those of the writes.
 /// </para>
 /// </remarks>
 public sealed class Expiries
 {
-    private readonly ImmutableSortedDictionary<Stamp, Expiry> _all;
+    private readonly ImmutableSortedDictionary<Stamp, Expiry> _byStamp;
 
-    private Expiries(ImmutableSortedDictionary<Stamp, Expiry> all) => _all = all;
+    private Expiries(ImmutableSortedDictionary<Stamp, Expiry> byStamp) => _byStamp = byStamp;
 
     /// <summary>No version expires.</summary>
     public static Expiries None { get; } = new(ImmutableSortedDictionary<Stamp, Expiry>.Empty);
 
     /// <summary>Whether no version expires.</summary>
-    public bool IsEmpty => _all.IsEmpty;
+    public bool IsEmpty => _byStamp.IsEmpty;
 
     /// <summary>When a version expires; never if it is not listed.</summary>
-    public Expiry Of(in Stamp stamp) => _all.GetValueOrDefault(stamp);
+    public Expiry Of(in Stamp stamp) => _byStamp.GetValueOrDefault(stamp);
 
     /// <summary>
     /// When the row that readers see expires. A row that is merged by columns lasts as long as any of its concurrent
@@ -93,9 +96,9 @@ public sealed class Expiries
     /// Whether one version is certain to last at least as long as another. The end of a client's lease is unknown, so
     /// it counts as never.
     /// </summary>
-    public bool Outlasts(in Stamp one, in Stamp other)
+    public bool Outlasts(in Stamp version, in Stamp other)
     {
-        var first = Of(one);
+        var first = Of(version);
         if (first.IsNever || first.IsOnClientLease)
         {
             return true;
@@ -108,36 +111,50 @@ public sealed class Expiries
     /// <summary>
     /// Returns a copy with a version's expiry. A deadline only moves later, and an expiry of never has no effect.
     /// </summary>
-    public Expiries With(in Stamp stamp, Expiry expiry) =>
-        Expiry.Later(Of(stamp), expiry) == Of(stamp) ? this : new Expiries(_all.SetItem(stamp, expiry));
+    public Expiries With(in Stamp stamp, Expiry expiry)
+    {
+        var current = Of(stamp);
+        var isUnchanged = Expiry.Later(current, expiry) == current;
+        return isUnchanged ? this : new Expiries(_byStamp.SetItem(stamp, expiry));
+    }
 
     /// <summary>The union of both, with the later deadline of each version.</summary>
     public Expiries With(Expiries other) =>
-        other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
+        other.IsEmpty
+            ? this
+            : other._byStamp.Aggregate(this, static (result, entry) => result.With(entry.Key, entry.Value));
 
     /// <summary>Returns a copy with an expiry for all writes that make up the visible row.</summary>
     public Expiries WithRow(RowVersions row, Expiry expiry) =>
         row.Merged is { } merged
-            ? merged.Writes.Aggregate(this, (all, stamp) => all.With(stamp, expiry))
+            ? merged.Writes.Aggregate(this, (result, stamp) => result.With(stamp, expiry))
             : With(row.Newest!.Stamp, expiry);
 
     /// <summary>Returns a copy without clients' leases, which older sites would mistake for deadlines.</summary>
-    public Expiries WithoutClientLeases() =>
-        IsEmpty
-            ? this
-            : new Expiries(
-                _all.RemoveRange(_all.Where(static one => one.Value.IsOnClientLease).Select(static one => one.Key))
-            );
+    public Expiries WithoutClientLeases()
+    {
+        if (IsEmpty)
+        {
+            return this;
+        }
+
+        var onClientLeases = _byStamp
+            .Where(static entry => entry.Value.IsOnClientLease)
+            .Select(static entry => entry.Key);
+        return new Expiries(_byStamp.RemoveRange(onClientLeases));
+    }
 
     /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
-    public Expiries AlignedByLease() => _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
+    public Expiries AlignedByLease() =>
+        _byStamp.Aggregate(this, (result, entry) => result.With(entry.Key, LatestOfLease(entry.Value)));
 
     /// <summary>Returns a copy in which the versions on a lease have its new deadline.</summary>
     /// <param name="lease">The lease's expiry after a keep-alive.</param>
     /// <param name="except">The versions whose deadlines stay; null for none.</param>
     public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) =>
-        _all.Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
-            .Aggregate(this, (all, one) => all.With(one.Key, lease));
+        _byStamp
+            .Where(entry => entry.Value.SharedId == lease.SharedId && except?.Contains(entry.Key) != true)
+            .Aggregate(this, (result, entry) => result.With(entry.Key, lease));
 
     /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
@@ -154,29 +171,33 @@ public sealed class Expiries
         if (row.Merged is { Exists: true } merged)
         {
             // The live writes of a row that is merged by columns take the place of its versions.
-            return merged.Writes.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
+            return merged.Writes.Aggregate(None, (result, stamp) => result.With(stamp, Of(stamp)));
         }
 
         // An expired version keeps its own deadline, so that a later one still shows that it was kept alive elsewhere.
-        return row.Versions.Aggregate(
-            None,
-            (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp)))
-        );
+        var retained = None;
+        foreach (var version in row.Versions)
+        {
+            var own = Of(version.Stamp);
+            retained = retained.With(version.Stamp, version.IsDelete ? own : LatestOfLease(own));
+        }
+
+        return retained;
     }
 
     /// <summary>Whether a version has this expiry.</summary>
-    public bool Has(Expiry expiry) => _all.ContainsValue(expiry);
+    public bool Has(Expiry expiry) => _byStamp.ContainsValue(expiry);
 
     /// <summary>Whether both have the same deadlines.</summary>
-    public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
+    public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _byStamp.SequenceEqual(other._byStamp);
 
     /// <summary>The versions that have a deadline, the earliest stamp first.</summary>
     internal IEnumerable<Stamp> StampsWithDeadline() =>
-        _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
+        _byStamp.Where(static entry => entry.Value.IsTimed).Select(static entry => entry.Key);
 
     internal static Expiries Read(scoped ref SpanReader reader)
     {
-        var all = None;
+        var result = None;
         for (int left = reader.U16("expiry count"); left > 0; left--)
         {
             var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
@@ -187,17 +208,17 @@ public sealed class Expiries
                 expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / Expiry.MicrosPerMs && expiry.SharedId > 0,
                 "a deadline has no lease"
             );
-            all = all.With(stamp, expiry);
+            result = result.With(stamp, expiry);
         }
 
-        return all;
+        return result;
     }
 
     internal void Write(ByteWriter writer)
     {
         // The text is the message of the invariant that fails if the count does not fit.
-        writer.U16(_all.Count, "a row has no more versions than its limit");
-        foreach (var (stamp, expiry) in _all)
+        writer.U16(_byStamp.Count, "a row has no more versions than its limit");
+        foreach (var (stamp, expiry) in _byStamp)
         {
             writer.WriteNumbers(stamp.Time, (long)stamp.Origin, expiry.Deadline, expiry.TtlMs, expiry.SharedId);
         }
@@ -207,15 +228,18 @@ public sealed class Expiries
     private Expiry OfLongest(IEnumerable<Stamp> stamps)
     {
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
-        var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
+        if (expiries.Exists(static expiry => expiry.IsNever))
+        {
+            return default;
+        }
 
-        // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire. "Never"
-        // needs its own check, because Later ranks it lowest.
-        var isLongestUnknown = longest.IsOnClientLease && expiries.Exists(one => one != longest);
-        return isLongestUnknown || expiries.Exists(static one => one.IsNever) ? default : longest;
+        // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
+        var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
+        var isLongestUnknown = longest.IsOnClientLease && expiries.Exists(expiry => expiry != longest);
+        return isLongestUnknown ? default : longest;
     }
 
     // The latest deadline that any version on the same lease has.
     private Expiry LatestOfLease(Expiry expiry) =>
-        _all.Values.Where(one => one.SharedId == expiry.SharedId).Aggregate(expiry, Expiry.Later);
+        _byStamp.Values.Where(listed => listed.SharedId == expiry.SharedId).Aggregate(expiry, Expiry.Later);
 }

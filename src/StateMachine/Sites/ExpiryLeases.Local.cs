@@ -2,9 +2,13 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// Finds, creates and renews the local leases that enforce replicated expiries. Their ids are far above those that
-// derive from revisions, and below 2^53, so that JavaScript clients can still represent them exactly.
-// A timed lease ends at a replicated deadline. A proxy lease represents a client's lease at another site.
+// A shared row arrives from another site with an Expiry, but only a local lease can delete it here. This part of
+// ExpiryLeases finds, creates and renews that lease. There are two kinds:
+// - A timed lease ends at the expiry's deadline.
+// - A proxy lease stands for a client's lease at another site (IsOnClientLease), and never ends by itself.
+// An expiry's SharedId identifies its lease at all sites. ExpiryOf, in the other part, reads the expiry back from a
+// lease. The local ids are far above those that derive from revisions, and below 2^53, so that JavaScript clients can
+// still represent them exactly.
 public static partial class ExpiryLeases
 {
     /// <summary>The lowest local id of a lease that enforces a replicated deadline.</summary>
@@ -29,10 +33,13 @@ public static partial class ExpiryLeases
         foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
         {
             var id = LeaseRecord.IdOf(row.Key.Span);
-            if (
-                id >= FirstProxyId
-                && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry
-            )
+            if (id < FirstProxyId)
+            {
+                continue;
+            }
+
+            var expiry = ExpiryOf(id, LeaseRecord.Read(row.Value.Span));
+            if (expiry.IsOnClientLease)
             {
                 yield return (id, row.Created, expiry);
             }

@@ -5,25 +5,27 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Maps the expiries of shared rows to local leases, and back. Each site enforces a replicated deadline with an
-/// implicit lease of its own, the kind that a put with a TTL creates. Other leases are created explicitly by clients. A
-/// lease has a different local id at each site, and one shared id at all of them.
+/// Translates between leases, which delete rows at one site, and the <see cref="Expiry"/> that is replicated with a
+/// shared row. This file goes from a lease to its expiry. <c>ExpiryLeases.Local.cs</c> goes the other way: it finds,
+/// creates and renews the local lease for an expiry.
 /// </summary>
 /// <remarks>
-/// Example: a put with a TTL at site A creates an implicit lease there. Its deadline travels with the row, and B
-/// creates an implicit lease with the same deadline and shared id. If instead a client of A puts the row on its own
-/// lease, no deadline is known. Then B puts the row on a proxy lease, which never expires by itself. The proxy keeps
-/// the row tied to A's lease when B writes it, and lets B find the row if A leaves.
+/// A shared row can be on three kinds of leases:
+/// <code>
+/// kind            created by                                    Implicit  its expiry
+/// timed lease     a put with a TTL, here or at another site     true      the deadline Created + TTL (IsTimed)
+/// client's lease  a client of this site                         false     names this site (IsOnClientLease)
+/// proxy lease     a row on a client's lease of another site     true      names that site (IsOnClientLease)
+/// </code>
+/// Example: a put with a TTL at site A creates a timed lease there. Its deadline travels with the row, and B creates a
+/// timed lease with the same deadline. If instead a client of A puts the row on its own lease, no deadline is known.
+/// Then B puts the row on a proxy lease, which never expires by itself. A lease has a different local id at each site,
+/// and one shared id at all of them.
 /// <para>
-/// This file goes from a lease to its expiry. <c>ExpiryLeases.Local.cs</c> goes the other way: it finds, creates and
-/// renews the local lease for an expiry. The default <see cref="Expiry"/> means never. Deadlines and other times are in
-/// microseconds since 1970.
+/// The leader can keep a lease alive in its memory alone, and then the stored deadline is too early. A keep-alive that
+/// goes through the log instead recreates the lease, with a later <c>Created</c> and a stored <c>SharedId</c>.
 /// </para>
-/// <para>
-/// An implicit lease's deadline is its <c>Created</c> time plus its TTL. A keep-alive in the log recreates the lease,
-/// with a later <c>Created</c> and a stored <c>SharedId</c>. So a stored id of 0 means that the log has seen none. A
-/// proxy lease is stored as an implicit one, whose deadline is a special value (<c>IsOnClientLease</c>).
-/// </para>
+/// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
 /// </remarks>
 public static partial class ExpiryLeases
 {
@@ -31,17 +33,19 @@ public static partial class ExpiryLeases
     public const long Unlimited = long.MaxValue;
 
     /// <summary>
-    /// The expiry of an implicit lease, as the log has it. A lease that a client of this site created has no deadline
-    /// in the log, so the result is "never"; see <see cref="OfClientLease"/>.
+    /// The expiry that is stored in a timed or a proxy lease, even if it is past. A client's lease stores none, so the
+    /// result is "never"; see <see cref="OfClientLease"/>.
     /// </summary>
-    public static Expiry ExpiryOf(long id, LeaseRecord lease) =>
-        lease.Implicit
-            ? new Expiry(
-                Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline),
-                lease.TtlMs,
-                SharedIdOf(id, lease)
-            )
-            : default;
+    public static Expiry ExpiryOf(long id, LeaseRecord lease)
+    {
+        if (!lease.Implicit)
+        {
+            return default;
+        }
+
+        var deadline = Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline);
+        return new Expiry(deadline, lease.TtlMs, SharedIdOf(id, lease));
+    }
 
     /// <summary>The expiry to send to the other sites with a row on a lease; never if its end is unknown.</summary>
     /// <remarks>
@@ -93,11 +97,7 @@ public static partial class ExpiryLeases
     internal static Expiry ExpiryOf(Overlay rows, long id) =>
         Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
-    /// <summary>
-    /// The expiry to record for a write of a row. A lease ends a little after its deadline, so a write can arrive in
-    /// between. If the row's record already has that deadline, the write keeps it. Recording no deadline instead would
-    /// make a row that is merged by columns last forever.
-    /// </summary>
+    /// <summary>The expiry to record for a local write of a row.</summary>
     /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="id">The lease that the row is on now; 0 for none.</param>
@@ -111,14 +111,28 @@ public static partial class ExpiryLeases
         }
 
         var expiry = ExpiryOf(id, lease, rows.Time);
-        // "Never" here means that the lease is past its deadline. Keep that deadline if the row's record has it.
-        if (!expiry.IsNever || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
+        var isPastDeadline = expiry.IsNever;
+        if (isPastDeadline && FindOverdueExpiryInRecord(rows, id, lease, recordKey) is { } overdue)
         {
-            return expiry;
+            return overdue;
+        }
+
+        return expiry;
+    }
+
+    /// <summary>
+    /// A lease ends a little after its deadline, so a write can arrive in between. If the row's record already has that
+    /// deadline, the write keeps it. Recording "never" instead would make a row that is merged by columns last forever.
+    /// </summary>
+    private static Expiry? FindOverdueExpiryInRecord(Overlay rows, long id, LeaseRecord lease, byte[] recordKey)
+    {
+        if (rows.Find(SystemTables.Versions, recordKey) is not { } stored)
+        {
+            return null;
         }
 
         var overdue = ExpiryOf(id, lease);
-        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(overdue) ? overdue : expiry;
+        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(overdue) ? overdue : null;
     }
 
     /// <summary>
@@ -133,15 +147,13 @@ public static partial class ExpiryLeases
             yield break;
         }
 
-        // The caller is not the applying thread, so it can't use that thread's cache of shared tables.
-        var shared = new SharedTables();
-        foreach (var table in view.Range(SystemTables.Tables, KeyRange.All, view.Position.Revision))
+        var shared = ReadSharedTables(view);
+        if (!shared.Any)
         {
-            shared.OnTableChanged(table.Key.Span, table.Value.Span);
+            yield break;
         }
 
-        // Without shared tables, no lease needs to be read.
-        foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
+        foreach (var (id, created, lease) in LeaseRecord.All(view))
         {
             var expiry = ExpiryOf(id, lease);
             if (
@@ -172,6 +184,18 @@ public static partial class ExpiryLeases
 
         // A lease with many rows ends in steps (Operation.TrimLease), and exists until the last one.
         return lease == rows.TrimmedLease || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists;
+    }
+
+    // A reader of a view is not the applying thread, so it can't use that thread's cache of shared tables.
+    private static SharedTables ReadSharedTables(IRowReader view)
+    {
+        var shared = new SharedTables();
+        foreach (var table in view.Range(SystemTables.Tables, KeyRange.All, view.Position.Revision))
+        {
+            shared.OnTableChanged(table.Key.Span, table.Value.Span);
+        }
+
+        return shared;
     }
 
     /// <summary>
@@ -207,8 +231,12 @@ public static partial class ExpiryLeases
         }
 
         var recordKey = SharedRows.RecordKeyOf(row.Table, row.Key.Span);
-        return view.Get(SystemTables.Versions, recordKey, view.Position.Revision) is { } stored
-            && SharedRecord.Read(stored.Value) is var record
-            && record.Expiries.OfRow(record.Versions).Deadline == deadline;
+        if (view.Get(SystemTables.Versions, recordKey, view.Position.Revision) is not { } stored)
+        {
+            return false;
+        }
+
+        var record = SharedRecord.Read(stored.Value);
+        return record.Expiries.OfRow(record.Versions).Deadline == deadline;
     }
 }

@@ -63,9 +63,9 @@ internal static class LocalWrites
             return null;
         }
 
-        if (shared.RejectUnlessHome(table, key) is { } elsewhere)
+        if (shared.RejectUnlessHome(table, key) is { } reason)
         {
-            return (FailureKind.NotHome, elsewhere);
+            return (FailureKind.NotHome, reason);
         }
 
         var mustResolveConflicts = table.Rule == ConflictRule.Prompt;
@@ -114,10 +114,14 @@ internal static class LocalWrites
             time = Math.Max(time, SharedRows.LatestTimeIn(before.Seen) + 1);
         }
 
-        // Second pass: write each row's record.
-        for (var at = 0; at < written?.Count; at++)
+        if (written is null)
         {
-            var (table, row, recordKey, cached) = written[at];
+            return;
+        }
+
+        // Second pass: write each row's record.
+        foreach (var (table, row, recordKey, cached) in written)
+        {
             var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
             StampRow(rows, shared, table, row, recordKey, before, time);
         }
@@ -144,25 +148,39 @@ internal static class LocalWrites
         stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
         var versions = NewVersions(rows, shared, table, row, before, stamp);
+        var expiries = NewExpiries(rows, shared, row, recordKey, before, versions);
+        SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
+    }
 
-        // Before version 2 of the merge rules, records have no expiry, which the default value stands for.
+    /// <summary>The expiries for a written row's record: that of the new version, which comes from its lease.</summary>
+    private static Expiries NewExpiries(
+        Overlay rows,
+        SharedTables shared,
+        OverlayRow row,
+        byte[] recordKey,
+        RowVersions before,
+        RowVersions after
+    )
+    {
+        // Before version 2 of the merge rules, records have no expiry. The default value means never.
         var expiry = shared.UsesRulesV2
             ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
             : default;
-        var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
+        var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(after), expiry);
 
         // If the new version has an expiry, its record continues to list the earlier writes that have expired here.
         // Another site may have kept one of them alive, and only a listed write can be revived by its later deadline.
         var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
-        if (keepsExpiredWrites && rows.Find(SystemTables.Versions, recordKey) is { } stored)
+        if (!keepsExpiredWrites || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
-            var record = new SharedRecord(row.Id.Key, before) { Expiries = SharedRecord.ExpiriesOf(stored.Value.Span) };
-            expiries = ExpiredWrites.AfterWrite(expiries, versions, record);
+            return expiries;
         }
 
-        SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
+        var previous = new SharedRecord(row.Id.Key, before) { Expiries = SharedRecord.ExpiriesOf(stored.Value.Span) };
+        return ExpiredWrites.AfterWrite(expiries, after, previous);
     }
 
+    /// <summary>A row's versions before the transaction. Its record is null if it has none.</summary>
     private static RowVersions VersionsBefore(Overlay rows, SharedTable table, OverlayRow row, Row? record)
     {
         if (record is not null)
@@ -170,13 +188,15 @@ internal static class LocalWrites
             return SharedRecord.Read(record.Value).Versions;
         }
 
-        // A row that existed without a record is from before the sharing. It counts as one write of the table's base
-        // origin, which any real write replaces. Otherwise the row is new. Its key may have been deleted earlier, with
-        // a tombstone that is forgotten by now. So it starts with the table's vector of forgotten tombstones, and the
-        // write replaces all that such a delete replaced.
-        return row.Before.Exists
-            ? SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions
-            : RowVersions.Of(table.Forgotten(rows), versions: []);
+        if (row.Before.Exists)
+        {
+            // The row is from before the sharing. It counts as one write of the table's base origin.
+            return SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions;
+        }
+
+        // The row is new, but its key may have had a tombstone that is forgotten by now. So it starts with the table's
+        // vector of forgotten tombstones, and the write replaces all that such a delete replaced.
+        return RowVersions.Of(table.Forgotten(rows), versions: []);
     }
 
     /// <summary>The versions after the write: only its own, with a vector that covers all earlier ones.</summary>

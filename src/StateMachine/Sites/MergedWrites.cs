@@ -10,6 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// branch (a set of columns) for each concurrent write, and the older one a single set. The newer form is used only if
 /// all sites of the table can read it.
 /// </summary>
+/// <remarks>Each write passes an empty head, because only tables without a leader store metadata in it.</remarks>
 internal static class MergedWrites
 {
     /// <summary>The first page format in which a site can read rows with branches.</summary>
@@ -32,10 +33,10 @@ internal static class MergedWrites
     )
     {
         var row = SharedRows.ToMergedRow(before, table.Columns!);
-        // Under version 1 of the merge rules, MergedRow.Write writes the older form, so that old log entries keep their
-        // exact effect. The head (metadata) is empty in this file, because only tables without a leader store one.
-        if (!shared.UsesRulesV2 && !row.IsBranched)
+        var needsOlderForm = !shared.UsesRulesV2 && !row.IsBranched;
+        if (needsOlderForm)
         {
+            // Log entries under version 1 of the merge rules must keep their exact effect, which MergedRow.Write has.
             return RowVersions.Of(row.Write(stamp, value, head: default, table.Columns));
         }
 

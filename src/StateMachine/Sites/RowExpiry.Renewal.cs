@@ -2,8 +2,12 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// Applies keep-alives to shared rows. Leases are local and only records are replicated, so a later deadline must be
-// copied into the record of each row on the lease. Otherwise the other sites would expire those rows at the old one.
+// RowExpiry ends the versions of shared rows when their leases end. This part applies keep-alives. Leases are local,
+// and only a row's record in $versions is replicated. So a later deadline must be copied into the record of each row on
+// the lease, or the other sites would expire those rows at the old one. That takes two steps:
+// 1. Renew moves the deadline of the lease, which adds the lease to the transaction's RenewedLeases.
+// 2. When the transaction ends, RenewRecords copies the deadline of each of those leases into its rows' records.
+// A merge that brings a later deadline from another site adds to RenewedLeases too, and so needs only step 2.
 internal static partial class RowExpiry
 {
     /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
@@ -22,15 +26,7 @@ internal static partial class RowExpiry
             return true;
         }
 
-        // From version 3 of the merge rules on, each keep-alive moves the deadline by at least a microsecond. The log's
-        // time stands still while it is ahead of the clock, and the other sites notice a keep-alive only by a later
-        // deadline.
-        var earliest = shared.UsesRulesV3 ? expiry.Deadline + 1 : expiry.Deadline;
-        var deadline = Math.Max(earliest, rows.Time + (Expiry.MicrosPerMs * lease.TtlMs));
-        expiry = expiry with { Deadline = Math.Min(deadline, Expiry.MaxDeadline) };
-
-        // Store the deadline in the lease. RenewRecords copies it into the rows' records when the transaction ends.
-        // Rows that merge by columns must also be written again.
+        expiry = expiry with { Deadline = NextDeadline(rows, shared, expiry) };
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
@@ -46,9 +42,11 @@ internal static partial class RowExpiry
     /// <summary>Copies the deadlines of the leases that this transaction renewed into their rows' records.</summary>
     public static void RenewRecords(Overlay rows, SharedTables shared)
     {
-        // Take the leases one by one, because storing a record may renew further ones.
-        while (rows.RenewedLeases is { Count: > 0, Min: var id } leases && leases.Remove(id))
+        // Storing a record may renew further leases, so the set can grow during the loop.
+        while (rows.RenewedLeases is { Count: > 0 } leases)
         {
+            var id = leases.Min;
+            leases.Remove(id);
             var expiry = ExpiryLeases.ExpiryOf(rows, id);
             if (expiry.IsNever)
             {
@@ -60,7 +58,8 @@ internal static partial class RowExpiry
             {
                 if (name == SystemTables.Conflicts)
                 {
-                    // The entry of an open conflict has the same key as the row's record.
+                    // An older concurrent version is on this lease, through its row's entry in $conflicts. That entry
+                    // has the same key as the row's record.
                     TryRenewRecord(rows, shared, key.ToArray(), expiry);
                 }
                 else if (shared.Find(name) is { } table)
@@ -69,6 +68,16 @@ internal static partial class RowExpiry
                 }
             }
         }
+    }
+
+    /// <summary>A full TTL from now, but never earlier than the current deadline.</summary>
+    private static long NextDeadline(Overlay rows, SharedTables shared, Expiry current)
+    {
+        // The other sites notice a keep-alive only by a later deadline, but the log's time stands still while it is
+        // ahead of the clock. So from version 3 of the merge rules on, the deadline moves by at least a microsecond.
+        var earliest = shared.UsesRulesV3 ? current.Deadline + 1 : current.Deadline;
+        var fullTtlFromNow = rows.Time + (Expiry.MicrosPerMs * current.TtlMs);
+        return Math.Min(Math.Max(earliest, fullTtlFromNow), Expiry.MaxDeadline);
     }
 
     /// <summary>
@@ -126,39 +135,49 @@ internal static partial class RowExpiry
     /// <returns>False when there is no record that has expiries.</returns>
     private static bool TryRenewRecord(Overlay rows, SharedTables shared, byte[] recordKey, Expiry expiry)
     {
-        if (
-            rows.Find(SystemTables.Versions, recordKey) is not { } stored
-            || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known
-        )
+        if (rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return false;
         }
 
-        // Mostly nothing changes, and that shows without decoding the versions.
-        if (known.RenewedTo(expiry).IsSame(known))
+        var current = SharedRecord.ExpiriesOf(stored.Value.Span);
+        if (current.IsEmpty)
         {
-            return true;
+            return false;
         }
 
-        // From version 3 of the merge rules on, the writes that have expired here are exempt. They keep their old
-        // deadline, because only a later one from another site revives them.
-        var record = SharedRecord.Read(stored.Value);
-        var renewed = known.RenewedTo(expiry, shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null);
-        if (!renewed.IsSame(known))
+        // Mostly the record has the deadline already, and that shows without decoding its versions.
+        if (!current.RenewedTo(expiry).IsSame(current))
         {
-            record = record with { Expiries = renewed };
-
-            // Agreed lists the versions that a merge dropped as duplicates, and is sent to the other sites with each
-            // revision that writes the record. Keep it only if this same revision has set it, or it would be sent
-            // again.
-            SharedRows.Store(
-                rows,
-                recordKey,
-                stored.Revision == rows.Revision ? record : record with { Agreed = [] },
-                record.Versions
-            );
+            StoreRenewedRecord(rows, shared, recordKey, stored, current, expiry);
         }
 
         return true;
+    }
+
+    private static void StoreRenewedRecord(
+        Overlay rows,
+        SharedTables shared,
+        byte[] recordKey,
+        Row stored,
+        Expiries current,
+        Expiry expiry
+    )
+    {
+        // From version 3 of the merge rules on, the record also lists writes that have expired here. They keep their
+        // old deadline, because another site's keep-alive revives them only if its deadline is later than that.
+        var record = SharedRecord.Read(stored.Value);
+        var expiredWrites = shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null;
+        var renewed = current.RenewedTo(expiry, except: expiredWrites);
+        if (renewed.IsSame(current))
+        {
+            return;
+        }
+
+        // Agreed lists the versions that a merge dropped as duplicates. The other sites are told of them with each
+        // revision that writes the record, so a list from an earlier revision must not be written again.
+        var isFromThisRevision = stored.Revision == rows.Revision;
+        var updated = record with { Expiries = renewed, Agreed = isFromThisRevision ? record.Agreed : [] };
+        SharedRows.Store(rows, recordKey, updated, record.Versions);
     }
 }

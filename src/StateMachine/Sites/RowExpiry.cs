@@ -16,6 +16,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// 10:09. The row is on a lease that ends at 10:05, and its entry in <c>$conflicts</c> on one that ends at 10:09. At
 /// 10:05 A's version is dropped, and B's becomes the row.
 /// </para>
+/// <para>
+/// A row's record in <c>$versions</c> has its <c>Versions</c>, newest first, with their version vector <c>Seen</c>, and
+/// its <c>Expiries</c>, which say when each version ends.
+/// </para>
 /// </remarks>
 internal static partial class RowExpiry
 {
@@ -50,23 +54,12 @@ internal static partial class RowExpiry
             ? SharedRows.Of(key, record: null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
         var versions = WithoutNewest(rows, shared, table, before.Versions);
-        var expiries = before.Expiries;
-
-        // A tombstone without an expiry would look like a client's delete. If the version had no replicated deadline,
-        // mark it as expired in a way that no keep-alive can undo.
         var wasLastVersion = before.Versions.Versions.Length == 1;
-        if (wasLastVersion && !expiries.Of(versions.Newest!.Stamp).IsTimed)
-        {
-            expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
-        }
+        var expiries = wasLastVersion ? MarkAsExpired(before.Expiries, versions.Newest!) : before.Expiries;
+        var after = new SharedRecord(key, versions) { Expiries = ExpiriesToStore(shared, expiries, versions, before) };
+        SharedRows.Store(rows, recordKey, after, before.Versions);
 
-        // From version 3 of the merge rules on, the record still lists the expired write and its deadline. The write
-        // can then return if another site has kept it alive.
-        var remaining = expiries.RetainOnly(versions);
-        remaining = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(remaining, before) : remaining;
-        SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = remaining }, before.Versions);
-
-        // The next version becomes the row, on a lease for its expiry. The row has no current lease: that has ended.
+        // The next version becomes the row, on a lease for its expiry. The row's former lease has ended.
         if (versions.Newest is { IsDelete: false } next)
         {
             rows.Put(
@@ -77,6 +70,28 @@ internal static partial class RowExpiry
                 ExpiryLeases.FindOrCreate(rows, expiries.OfRow(versions), currentLease: 0)
             );
         }
+    }
+
+    /// <summary>
+    /// A tombstone without an expiry would look like a client's delete. So if the version had no replicated deadline,
+    /// this gives it <see cref="Expiry.Final"/>, which no keep-alive can undo.
+    /// </summary>
+    private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone) =>
+        expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, Expiry.Final);
+
+    /// <summary>
+    /// The expiries of the remaining versions. From version 3 of the merge rules on, they also include the deadlines of
+    /// the writes that have expired, so that such a write can return if another site has kept it alive.
+    /// </summary>
+    private static Expiries ExpiriesToStore(
+        SharedTables shared,
+        Expiries expiries,
+        RowVersions remaining,
+        SharedRecord before
+    )
+    {
+        var ofRemaining = expiries.RetainOnly(remaining);
+        return shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(ofRemaining, before) : ofRemaining;
     }
 
     /// <summary>The versions, newest first, that are left after the newest one has expired.</summary>
@@ -91,26 +106,25 @@ internal static partial class RowExpiry
             return MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
 
+        if (versions.Versions.Length > 1)
+        {
+            return RowVersions.Of(versions.Seen, versions.Versions.Skip(1));
+        }
+
         // The last version becomes a delete with the same stamp, so that all sites produce the same tombstone.
-        return RowVersions.Of(
-            versions.Seen,
-            versions.Versions.Length > 1
-                ? versions.Versions.Skip(1)
-                : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, Content: default)]
-        );
+        var tombstone = new RowVersion(versions.Newest!.Stamp, IsDelete: true, Content: default);
+        return RowVersions.Of(versions.Seen, [tombstone]);
     }
 
     /// <summary>
-    /// Expires an older concurrent version. The record of an open conflict is on the lease of the first of them to
-    /// expire.
+    /// Expires an older concurrent version, after a lease has removed the row's entry in <c>$conflicts</c>. That entry
+    /// has the same key as the row's record.
     /// </summary>
     private static void ExpireOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
     {
         // The record key starts with the table's name, which a zero byte ends.
-        if (
-            shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
-            || rows.Find(SystemTables.Versions, recordKey) is not { } stored
-        )
+        var tableName = Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0));
+        if (shared.Find(tableName) is not { } table || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return;
         }
@@ -120,12 +134,9 @@ internal static partial class RowExpiry
         var due = before.FirstExpiryOfOlderVersions();
         var remaining = RowVersions.Of(
             before.Versions.Seen,
-            before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due)
+            before.Versions.Versions.Where((version, index) => index == 0 || before.Expiries.Of(version.Stamp) != due)
         );
-        var expiries = before.Expiries.RetainOnly(remaining);
-
-        // As in ExpireNewest, keep the expired writes listed, so that they can return.
-        expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(expiries, before) : expiries;
+        var expiries = ExpiriesToStore(shared, before.Expiries, remaining, before);
         SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {

@@ -13,7 +13,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// on.
 /// <para>
 /// <c>Seen</c> is a row's version vector. A vector <c>Has</c> a write that it has seen, and <c>Covers</c> another
-/// vector if it has all of its writes. A lost version is stored as a record with only that version, its <c>Newest</c>.
+/// vector if it has all of its writes. Each of its entries is an origin with the time (<c>Number</c>) of that origin's
+/// last write. A lost version is stored as a record with only that version, its <c>Newest</c>.
 /// </para>
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
@@ -62,26 +63,36 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     public void StoreFromRemote(SharedRecord received, ulong sender)
     {
         var lost = received.Versions.Newest!;
-        var stored = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key.Span));
-        var local = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(received);
-        // If the row is gone here and its tombstone is forgotten, the table's version vector of forgotten tombstones
-        // says whether the version was seen. It must cover the winners too, because a forgotten delete can still lose
-        // to a new write from a restored site.
-        var forgotten = table.Forgotten(rows);
-        var isGoneHere = local.Versions.Newest is null;
-        var isSuperseded = isGoneHere
-            ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
-            : HasMovedPast(local, lost.Stamp);
-        // In a table that merges by columns, a version is always stored if the site that wrote it sends it. The merge
-        // here may have stored only a later lost write of that site in its place.
+        var isReplacedHere = IsReplacedHere(lost.Stamp, winners);
+
+        // There are two exceptions. In a table that merges by columns, the site that wrote a version is always
+        // believed: the merge here may have stored only a later lost write of that site in its place. And a version
+        // that is stored already must get its further winners.
         var isSendersOwnWrite = IsWrittenBy(lost, sender) && table.MergesByColumns;
-        // A version that is stored already passes too, so that its winners are updated.
-        if (isSendersOwnWrite || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists || !isSuperseded)
+        if (isSendersOwnWrite || IsStored(lost.Stamp) || !isReplacedHere)
         {
             Store(lost, winners);
         }
     }
+
+    /// <summary>Whether the local row has seen a write, and has since replaced or deleted it.</summary>
+    private bool IsReplacedHere(Stamp write, VersionVector winners)
+    {
+        var stored = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key.Span));
+        var local = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
+        var forgotten = table.Forgotten(rows);
+        if (local.Versions.Newest is not null)
+        {
+            return HasReplaced(local, write);
+        }
+
+        // The row has no record here, so ask the version vector of the table's forgotten tombstones. It must cover the
+        // winners too, because a forgotten delete can still lose to a new write from a restored site.
+        return forgotten.Has(write) && forgotten.Covers(winners);
+    }
+
+    private bool IsStored(Stamp lost) => rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost)).Exists;
 
     // Whether a site wrote a version. From version 2 of the merge rules on, a site's stamps have different origins in
     // different tables, so only the half that identifies its name is compared.
@@ -99,20 +110,27 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// </param>
     public void DropReplaced(RowVersions local, SharedRecord remote, Func<Stamp, bool>? losesAgain = null)
     {
-        // In these version vectors, an origin's number is the time of its last write.
-        var seen = remote.Versions.Seen;
         foreach (var lost in FindReplaceable(local, remote.Versions))
         {
             var stamp = lost.Versions.Newest!.Stamp;
-            var winners = ConflictRecord.WinnersOf(lost).Origins;
-            // The writer was unaware if it had seen none of the winners. A version without recorded winners is never
-            // dropped, because it is unknown what its writer knew.
-            var writerWasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
-            if (writerWasUnaware && (HasMovedPast(remote, stamp) || losesAgain?.Invoke(stamp) == true))
+            if (
+                HasSeenNoWinner(remote.Versions.Seen, lost)
+                && (HasReplaced(remote, stamp) || losesAgain?.Invoke(stamp) == true)
+            )
             {
                 Drop(stamp);
             }
         }
+    }
+
+    /// <summary>
+    /// Whether a writer is known to have seen none of the writes that a version lost to. That is unknown for a version
+    /// without recorded winners, so such a version is never dropped.
+    /// </summary>
+    private static bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
+    {
+        var winners = ConflictRecord.WinnersOf(lost).Origins;
+        return !winners.IsEmpty && !winners.Any(winner => writerSeen.Has(Stamp.At(winner.Number, winner.Origin)));
     }
 
     /// <summary>Removes the lost version with this stamp.</summary>
@@ -122,7 +140,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <remarks>
     /// A write that has only expired there does not count, because no writer has replaced it, and it may be revived.
     /// </remarks>
-    private bool HasMovedPast(SharedRecord row, Stamp write)
+    private bool HasReplaced(SharedRecord row, Stamp write)
     {
         if (!row.Versions.Seen.Has(write))
         {
@@ -136,7 +154,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         // Only from version 3 of the merge rules on does a record list the writes that have expired.
-        var isGone = row.Versions.Versions.All(one => one.Stamp != write);
+        var isGone = row.Versions.Versions.All(version => version.Stamp != write);
         return isGone && !(shared.UsesRulesV3 && ExpiredWrites.ListedIn(row).Contains(write));
     }
 
@@ -149,33 +167,45 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private List<SharedRecord> FindReplaceable(RowVersions local, RowVersions remote)
     {
         var candidates = new List<Row?>();
-        // The incoming vector's entries for which the local row has seen a later write of the same origin. An entry's
-        // number is a time, so adding 1 asks for any later write. Other entries are the local ones, or too new to have
-        // lost here.
-        var earlier = remote.Seen.Origins.Where(one => local.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
-        foreach (var (origin, time) in local.Seen.Origins.Concat(earlier))
+        // An incoming entry matters only if the local row has seen a later write of that origin. Any other entry equals
+        // the local one, or is too new to have lost here.
+        var olderRemoteEntries = remote.Seen.Origins.Where(entry =>
+            local.Seen.Has(Stamp.At(entry.Number + 1, entry.Origin))
+        );
+        foreach (var (origin, time) in local.Seen.Origins.Concat(olderRemoteEntries))
         {
             candidates.Add(rows.Find(SystemTables.Conflicts, KeyOf(Stamp.At(time, origin))));
         }
 
-        // A lambda in a struct can't capture the struct's parameters.
-        var rowKey = key;
+        // With merged columns, the origin may have written other columns since, so that neither vector has the lost
+        // version's time any more.
         if (table.MergesByColumns)
         {
-            // With merged columns, the origin may have written other columns since, so that neither vector has the lost
-            // version's time any more. So also take the row's last lost version in key order, which is the latest. The
-            // keys of a row's lost versions start with its record key and a zero byte.
-            var losses = KeyRange.Prefix((byte[])[.. SharedRows.RecordKeyOf(table.Name, key.Span), 0]);
-            candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
+            candidates.Add(FindLatestLoss());
         }
 
-        // The scan can also find an entry of another row whose key starts with this one, or an open conflict.
-        return
+        return LostVersionsOf(key, candidates);
+    }
+
+    /// <summary>
+    /// The last row of <c>$conflicts</c> whose key starts like those of this row's lost versions, which are ordered by
+    /// time. It may belong to another row, whose key starts with this row's key.
+    /// </summary>
+    private Row? FindLatestLoss()
+    {
+        var losses = KeyRange.Prefix((byte[])[.. SharedRows.RecordKeyOf(table.Name, key.Span), 0]);
+        return rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault();
+    }
+
+    /// <summary>
+    /// Decodes rows of <c>$conflicts</c>. It skips those of other rows, and the markers of open conflicts, which have
+    /// no version.
+    /// </summary>
+    private static List<SharedRecord> LostVersionsOf(ReadOnlyMemory<byte> rowKey, List<Row?> candidates) =>
         [
             .. candidates
                 .OfType<Row>()
                 .Select(static row => ConflictRecord.Read(row.Value))
                 .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(rowKey.Span)),
         ];
-    }
 }

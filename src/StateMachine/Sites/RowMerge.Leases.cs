@@ -2,12 +2,16 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// Decides when a row expires after a merge. A replicated deadline needs no care: it comes with the version, and
-// ExpiryLeases finds a lease for it. The hard case is a row on a lease whose end only this site knows, such as a
-// client's lease. That end removes the row, so the row must leave the lease once another site's write is part of it.
+// RowMerge merges another site's record of one row into the local record. This part decides when the merged row
+// expires, and whether it stays on the lease that it is on. A lease deletes its rows when it ends.
+//
+// An Expiry is one of three things: never (IsNever), a deadline that all sites know (IsTimed), or the end of a client's
+// lease, which only that lease's site knows. Expiries maps each version to its Expiry, and OfRow gives that of the row
+// which readers see. A deadline needs no care here: the caller moves the row to a lease that ends then. The hard case
+// is a lease whose end only this site knows. The row must leave it once another site's write is part of the row.
 // Example: a client of site A puts a row on its lease, and B then replaces the row. The lease's end must not remove it.
 //
-// An expiry is never (IsNever), a deadline (IsTimed), or the end of a client's lease. OfRow is that of the visible row.
+// UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
 internal readonly partial struct RowMerge
 {
     /// <summary>
@@ -28,10 +32,11 @@ internal readonly partial struct RowMerge
             return stored.Expiries;
         }
 
-        // The lease is either implicit or a client's. The call for the other kind returns "never", which adds nothing.
-        return stored
-            .Expiries.With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease))
-            .WithRow(stored.Versions, ExpiryLeases.OfLocalClientLease(rows, shared, lease));
+        // The lease is either that of a put with a TTL, or a client's. So at most one of these two has an expiry. The
+        // other is "never", which adds nothing.
+        var deadline = ExpiryLeases.ExpiryOf(rows, lease);
+        var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, lease);
+        return stored.Expiries.With(newest.Stamp, deadline).WithRow(stored.Versions, clientLease);
     }
 
     /// <summary>Whether the row stays on its lease. If so, a client's lease is recorded in its expiries.</summary>
@@ -48,37 +53,34 @@ internal readonly partial struct RowMerge
         ref Expiries expiries
     )
     {
-        // This is "never" for an implicit lease, and for every lease before version 3 of the merge rules.
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
-        if (currentLease == 0 || result.Newest is not { IsDelete: false })
+        var isDeleted = result.Newest is not { IsDelete: false };
+        if (currentLease == 0 || isDeleted)
         {
             return false;
         }
 
-        var before = localExpiries.OfRow(local);
-        var after = expiries.OfRow(result);
-        bool keepsLease;
-        if (clientLease.IsNever)
+        var expiryBefore = localExpiries.OfRow(local);
+        var expiryAfter = expiries.OfRow(result);
+
+        // clientLease is "never" for the lease of a put with a TTL, and for all leases before version 3 of the rules.
+        var isOnClientLease = !clientLease.IsNever;
+        if (!isOnClientLease)
         {
-            // The lease is implicit, or the merge rules are older. If the row has or gets an expiry, the caller finds
-            // its lease by that, which may be the same one. Without any, the lease's end is known only here, so the row
-            // stays unless another site has added to it.
-            keepsLease = before.IsNever && after.IsNever && HasNothingFromOtherSites(local, result);
-        }
-        else
-        {
-            // The row stays if the merged row names this very lease, as after another site's patch, which keeps the
-            // row's lease. It also stays if it got no deadline and nothing from another site.
-            keepsLease = after == clientLease || (!after.IsTimed && HasNothingFromOtherSites(local, result));
+            // If the row has or gets an expiry, the caller chooses the lease by that, which may be the same one.
+            var isEndKnownOnlyHere = expiryBefore.IsNever && expiryAfter.IsNever;
+            return isEndKnownOnlyHere && HasNothingFromOtherSites(local, result);
         }
 
-        if (keepsLease)
+        // Another site's patch keeps the row's lease, so the merged row then names this very lease.
+        var namesSameLease = expiryAfter == clientLease;
+        if (namesSameLease || (!expiryAfter.IsTimed && HasNothingFromOtherSites(local, result)))
         {
-            // This adds nothing if clientLease is "never".
             expiries = expiries.WithRow(result, clientLease);
+            return true;
         }
 
-        return keepsLease;
+        return false;
     }
 
     /// <summary>Whether the end of the row's lease would remove nothing that another site has merged in.</summary>
@@ -88,46 +90,60 @@ internal readonly partial struct RowMerge
     /// </remarks>
     private bool HasNothingFromOtherSites(RowVersions local, RowVersions result)
     {
-        var isSameWrite = result.Newest!.Stamp == local.Newest?.Stamp;
+        var newest = result.Newest!;
+        var isSameWrite = newest.Stamp == local.Newest?.Stamp;
         // Copies are recognized only from version 2 of the merge rules on, and only if there is a local version.
-        if (!shared.UsesRulesV2 || local.Newest is null)
+        if (!shared.UsesRulesV2 || local.Newest is not { } localVersion)
         {
             return isSameWrite;
         }
 
-        // A copy has one of two stamps. Usually it is that of a row from before the sharing. But if the other sites
-        // went on sharing among themselves, it still has this site's old stamp, while the local row has lost its record
-        // and so counts as from before the sharing.
-        var isLocalFromBeforeSharing = SharedRows.IsBeforeSharing(local.Newest.Stamp);
-        // A local function in a struct can't capture the struct's parameters.
-        var localOrigin = shared.Origin;
-        bool MayBeCopy(Stamp write) =>
-            SharedRows.IsBeforeSharing(write)
-            || (isLocalFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
+        // A row that is merged by columns shows all its concurrent writes together. Any other shows only the newest.
+        return result.Merged is not null
+            ? HasOnlyLocalWritesOrCopies(local, result, isSameWrite)
+            : isSameWrite || IsCopyOf(localVersion, newest);
+    }
 
-        // A row that is not merged by columns shows only its newest write.
-        if (result.Merged is not { } merged)
-        {
-            return isSameWrite
-                || (
-                    MayBeCopy(result.Newest.Stamp)
-                    && result.Newest.Content.Span.SequenceEqual(local.Newest.Content.Span)
-                );
-        }
+    private bool IsCopyOf(RowVersion localVersion, RowVersion version) =>
+        MayBeStampOfCopy(version.Stamp, localVersion.Stamp, shared.Origin)
+        && version.Content.Span.SequenceEqual(localVersion.Content.Span);
 
-        // A merged row also shows its older concurrent writes, so each of them must be checked.
+    /// <summary>For a row that is merged by columns: whether the merge has added nothing but copies.</summary>
+    private bool HasOnlyLocalWritesOrCopies(RowVersions local, RowVersions result, bool isNewestWriteLocal)
+    {
         var before = SharedRows.ToMergedRow(local, table.Columns!);
-        if (isSameWrite && merged.Writes.Length == 1)
+        var after = result.Merged!;
+        if (isNewestWriteLocal && after.Writes.Length == 1)
         {
             return true;
         }
 
-        // Each write that the merge has added must look like a copy, and the values must be unchanged. Sums are not
-        // compared, because they add up when a row is merged with its copy.
-        return merged.Writes.Except(before.Writes).All(MayBeCopy) && merged.IsSameExceptSums(before);
+        // Sums are not compared, because they add up when a row is merged with its copy.
+        var localStamp = local.Newest!.Stamp;
+        var localOrigin = shared.Origin;
+        var addedWrites = after.Writes.Except(before.Writes);
+        return addedWrites.All(write => MayBeStampOfCopy(write, localStamp, localOrigin))
+            && after.IsSameExceptSums(before);
     }
 
-    /// <summary>Adds the row's <see cref="ExpiredWrites"/>, so that a keep-alive can still revive them.</summary>
+    /// <summary>Whether a write has one of the two stamps that a returning copy of the local row can have.</summary>
+    private static bool MayBeStampOfCopy(Stamp write, Stamp localStamp, ulong localOrigin)
+    {
+        // Usually the other site has dropped its records too, so its copy counts as a row from before the sharing.
+        if (SharedRows.IsBeforeSharing(write))
+        {
+            return true;
+        }
+
+        // If the other sites went on sharing among themselves, the copy still has this site's old stamp. It is the
+        // local row that has lost its record.
+        return SharedRows.IsBeforeSharing(localStamp) && SiteNames.AreOfOneSite(write.Origin, localOrigin);
+    }
+
+    /// <summary>
+    /// Adds the deadlines of the row's writes that have already expired. The record keeps listing them, so that such a
+    /// write can return if another site has kept it alive.
+    /// </summary>
     private Expiries WithExpiredWrites(Expiries expiries, RowVersions result, SharedRecord stored, SharedRecord remote)
     {
         // Records list expired writes only from version 3 of the merge rules on.

@@ -2,9 +2,16 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// Forgets tombstones, and keeps the deleted rows from returning afterwards. Example: site A writes a row as a1, deletes
-// it as a2, and all sites forget the tombstone. Only the table's vector {A: 2} remains. Then B is restored from an old
-// backup, and sends a1. The row has no record, but the table's vector covers a1, so a1 is known to be deleted.
+// RowMerge merges another site's record of one row into the local record. This part forgets tombstones, and keeps the
+// deleted rows from returning afterwards. For that, each table has one version vector (table.Forgotten) that covers
+// all tombstones which it has forgotten.
+//
+// Example: site A writes a row as a1, deletes it as a2, and all sites forget the tombstone. Only the table's vector
+// {A: 2} remains. Then B is restored from an old backup, and sends a1. The row has no record, but the table's vector
+// covers a1, so a1 is known to be deleted.
+//
+// Seen is a row's own version vector, and Losses stores its lost versions in $conflicts. UsesRulesV2 and UsesRulesV3
+// are false only under older merge rules, whose log entries must keep their exact effect.
 internal readonly partial struct RowMerge
 {
     /// <summary>
@@ -37,16 +44,24 @@ internal readonly partial struct RowMerge
             : AcceptNewRow(remote, forgotten);
     }
 
+    /// <summary>Accepts a row none of whose versions was deleted here.</summary>
     private RowVersions AcceptNewRow(RowVersions remote, VersionVector forgotten)
     {
-        // An origin that the table's vector lacks may be a restored site, which may later send old, deleted versions of
-        // this row. Those would be checked against the new record only, so it must include the table's vector. Any
-        // other record is stored unchanged, so that it need not be sent back.
-        var mayBeRestored =
-            shared.UsesRulesV3
-            && remote.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
-        return mayBeRestored ? RowVersions.Of(remote.Seen.With(forgotten), remote.Versions) : remote;
+        var mayBeFromRestoredSite =
+            shared.UsesRulesV3 && remote.Versions.Any(version => !HasOrigin(forgotten, version.Stamp.Origin));
+        if (!mayBeFromRestoredSite)
+        {
+            // An unchanged record need not be sent back to its sender.
+            return remote;
+        }
+
+        // A restored site may later send old, deleted versions of this row. The row has a record by then, so only the
+        // record's vector is checked. It must therefore include the table's.
+        return RowVersions.Of(remote.Seen.With(forgotten), remote.Versions);
     }
+
+    private static bool HasOrigin(VersionVector vector, ulong origin) =>
+        vector.Origins.Any(entry => entry.Origin == origin);
 
     /// <summary>Removes the versions that were deleted before. They stay readable as lost versions.</summary>
     private RowVersions RemoveDeletedVersions(RowVersions remote, VersionVector forgotten)
@@ -57,9 +72,10 @@ internal readonly partial struct RowMerge
             Losses.Store(version);
         }
 
-        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. Otherwise other
-        // deleted versions of the row could return. Its delete would also seem to come from a writer who had not seen
-        // the winners of the row's lost versions, and so cause those to be dropped.
+        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. Otherwise:
+        // - Other deleted versions of the row could return.
+        // - The row's lost versions could be dropped, because the delete would seem to have replaced them before its
+        //   writer knew that they had lost.
         var seen = shared.UsesRulesV2 ? remote.Seen.With(forgotten) : remote.Seen;
         var remaining = RowVersions.Of(seen, remote.Versions.Where(version => !forgotten.Has(version.Stamp)));
         if (remaining.Newest is not null || deleted.Count == 0)
@@ -69,6 +85,6 @@ internal readonly partial struct RowMerge
 
         // Nothing is left, but the sender still shows the row. A new tombstone is replicated to it, and deletes it.
         var stamp = Stamp.At(SharedRows.LatestTimeIn(seen) + 1, shared.OriginIn(table));
-        return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);
+        return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, Content: default)]);
     }
 }

@@ -4,29 +4,39 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// Decides which versions of a row remain after a merge or a resolution, and stores those that lose.
+// RowMerge merges another site's record of one row into the local record. This part decides which versions remain,
+// and stores those that lose. A row is merged in one of two ways:
+// - As a whole: MergeVersions finds the versions that neither side has replaced. If there are several,
+//   ApplyConflictRule chooses among them.
+// - Column by column: MergeColumns combines both sides into one version.
+// Resolve handles a local client's write that names the versions it replaces.
+//
 // Seen is a row's version vector. "table" is the shared table, and Losses stores its lost versions in $conflicts.
 // UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
 // Read them as true to see the newest behaviour.
 internal readonly partial struct RowMerge
 {
-    /// <summary>Merges the versions of two records. Most of this handles the rare case that none is left.</summary>
-    /// <remarks>
-    /// Example: a1 and b1 are concurrent. Site A has expired a1 and still has b1, while B has expired b1 and still has
-    /// a1. Each side has seen the other's version and lacks it, so the merge removes both. Unless a keep-alive has
-    /// saved one, the newest then becomes the tombstone. Restoring both instead could let a replaced value return.
-    /// </remarks>
+    /// <summary>The versions of two records that neither side has replaced.</summary>
     private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
     {
         var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
-
-        // Usually a version is left. Version 1 of the merge rules does not handle the other case.
         if (result.Newest is not null || !shared.UsesRulesV2)
         {
             return result;
         }
 
-        var all = RowVersions.Of(result.Seen, [.. local.Versions.Versions, .. remote.Versions.Versions]);
+        var versionsOfBoth = RowVersions.Of(result.Seen, [.. local.Versions.Versions, .. remote.Versions.Versions]);
+        return ChooseWhenNoneIsLeft(versionsOfBoth, result.Seen, ref expiries);
+    }
+
+    /// <summary>Handles the rare merge in which each side has removed the versions of the other.</summary>
+    /// <remarks>
+    /// Example: a1 and b1 are concurrent. Site A has expired a1 and still has b1, while B has expired b1 and still has
+    /// a1. Each side has seen the other's version and lacks it, so the merge removes both. Unless a keep-alive has
+    /// saved one, the newest then becomes the tombstone. Restoring both instead could let a replaced value return.
+    /// </remarks>
+    private RowVersions ChooseWhenNoneIsLeft(RowVersions all, VersionVector seen, ref Expiries expiries)
+    {
         if (!table.Rule.KeepsConcurrentVersions())
         {
             // Under this rule a row has one version, and expiry never drops it. So none of these has been removed by an
@@ -36,7 +46,7 @@ internal readonly partial struct RowMerge
 
         if (expiries.FindKeptAlive(all) is { } kept)
         {
-            return RowVersions.Of(result.Seen, [kept]);
+            return RowVersions.Of(seen, [kept]);
         }
 
         var newest = all.Newest!;
@@ -47,7 +57,7 @@ internal readonly partial struct RowMerge
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
 
-        return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, Content: default)]);
+        return RowVersions.Of(seen, [new RowVersion(newest.Stamp, IsDelete: true, Content: default)]);
     }
 
     // Stamps a client's write that resolves a conflict, and removes the versions that the client had read. The write's
@@ -60,11 +70,15 @@ internal readonly partial struct RowMerge
         // The entry's time, but later than every write that the row has seen.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
+        if (table.MergesByColumns)
+        {
+            return MergedWrites.Write(rows, shared, table, local, written.Stamp, SharedRows.ValueOf(written));
+        }
+
         // The client's version vector only selects among the local versions. Adding it to the row's vector could
         // discard writes that no client has read.
-        return table.MergesByColumns
-            ? MergedWrites.Write(rows, shared, table, local, written.Stamp, SharedRows.ValueOf(written))
-            : RowVersions.Of(seen, local.Versions.Where(version => !write.Seen.Has(version.Stamp)).Append(written));
+        var unreadVersions = local.Versions.Where(version => !write.Seen.Has(version.Stamp));
+        return RowVersions.Of(seen, unreadVersions.Append(written));
     }
 
     /// <summary>Merges a row column by column, and stores the concurrent writes that lose.</summary>
@@ -88,18 +102,7 @@ internal readonly partial struct RowMerge
             var remoteLosses = LostBy(remoteRow, localRow, expiries);
             if (shared.UsesRulesV2)
             {
-                // Drop the lost versions of earlier merges that the other site's writer has since replaced. Also drop
-                // one whose origin loses again with a later write: that one is stored below, with the whole row.
-                var revived = received with
-                {
-                    Versions = remote,
-                };
-                Losses.DropReplaced(
-                    local,
-                    revived,
-                    losesAgain: earlier =>
-                        remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
-                );
+                DropEarlierLosses(local, received with { Versions = remote }, remoteLosses);
             }
 
             StoreLosses(localRow, localLosses);
@@ -108,6 +111,22 @@ internal readonly partial struct RowMerge
 
         return RowVersions.Of(localRow.Merge(remoteRow));
     }
+
+    /// <summary>
+    /// Drops the lost versions of earlier merges that the other site's writer has since replaced. It also drops one
+    /// whose origin loses again now with a later write, because that write is stored with the complete row.
+    /// </summary>
+    private void DropEarlierLosses(
+        RowVersions local,
+        SharedRecord remote,
+        List<(Stamp Lost, Stamp Winner)> remoteLosses
+    ) =>
+        Losses.DropReplaced(
+            local,
+            remote,
+            losesAgain: earlier =>
+                remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
+        );
 
     /// <summary>The writes of one side that lose against the other side, each with its winner.</summary>
     private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow side, MergedRow otherSide, Expiries expiries)
@@ -150,28 +169,53 @@ internal readonly partial struct RowMerge
     )
     {
         var distinct = WithoutDuplicates(result, expiries);
-        var newest = distinct[0];
         if (table.Rule.KeepsConcurrentVersions())
         {
-            // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
-            var live = distinct.FindAll(version => !expiries.IsExpiredVersion(version));
-            // For the metrics, count the versions that this merge adds. A row's first version is no conflict: going
-            // from none or one to three versions counts two.
-            shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
-            return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [newest]), []);
+            return (KeepAllUnexpired(before, result.Seen, distinct, expiries), []);
         }
 
-        // The newest version wins, even if it has expired, so that the result does not depend on when the sites
-        // connect.
-        foreach (var lost in distinct.Skip(1).Where(version => !expiries.IsExpiredVersion(version)))
+        return (KeepNewest(result.Seen, distinct, expiries), DuplicatesIn(result, distinct));
+    }
+
+    /// <summary>Keeps all versions except the expired ones. If all have expired, the newest is the tombstone.</summary>
+    private RowVersions KeepAllUnexpired(
+        RowVersions before,
+        VersionVector seen,
+        List<RowVersion> versions,
+        Expiries expiries
+    )
+    {
+        var live = versions.FindAll(version => !expiries.IsExpiredVersion(version));
+        // For the metrics, count the versions that this merge adds. A row's first version is no conflict: going from
+        // none or one to three versions counts two.
+        shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
+        return RowVersions.Of(seen, live.Count > 0 ? live : [versions[0]]);
+    }
+
+    /// <summary>
+    /// Keeps the newest version, and stores the others as lost, unless they have expired. The newest wins even if it
+    /// has expired itself, so that the result does not depend on when the sites connect.
+    /// </summary>
+    private RowVersions KeepNewest(VersionVector seen, List<RowVersion> versions, Expiries expiries)
+    {
+        var newest = versions[0];
+        foreach (var lost in versions.Skip(1).Where(version => !expiries.IsExpiredVersion(version)))
         {
             Losses.Store(lost, winners: VersionVector.Empty.With(newest.Stamp));
         }
 
-        var duplicates = result
-            .Versions.Select(static one => one.Stamp)
-            .Except(distinct.Select(static one => one.Stamp));
-        return (RowVersions.Of(result.Seen, [newest]), shared.UsesRulesV2 ? [.. duplicates] : []);
+        return RowVersions.Of(seen, [newest]);
+    }
+
+    private ImmutableArray<Stamp> DuplicatesIn(RowVersions row, List<RowVersion> distinct)
+    {
+        if (!shared.UsesRulesV2)
+        {
+            return [];
+        }
+
+        var allStamps = row.Versions.Select(static version => version.Stamp);
+        return [.. allStamps.Except(distinct.Select(static version => version.Stamp))];
     }
 
     /// <summary>
@@ -181,7 +225,7 @@ internal readonly partial struct RowMerge
     private static List<RowVersion> WithoutDuplicates(RowVersions row, Expiries expiries)
     {
         return row
-            .Versions.Where((version, at) => !row.Versions.Take(at).Any(newer => Repeats(newer, version)))
+            .Versions.Where((version, index) => !row.Versions.Take(index).Any(newer => Repeats(newer, version)))
             .ToList();
 
         bool Repeats(RowVersion newer, RowVersion older) =>

@@ -15,8 +15,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// </para>
 /// </summary>
 /// <remarks>
-/// The checks of <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let old log entries keep their exact effect. Read them as
-/// true to see the newest behaviour.
+/// A <see cref="SharedRecord"/> has two parts. Its <c>Versions</c> are the row's concurrent versions with their version
+/// vector; readers see the <c>Newest</c>. Its <c>Expiries</c> say when each version ends. The checks of
+/// <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let old log entries keep their exact effect. Read them as true to see the
+/// newest behaviour.
 /// <para>
 /// This file has the steps of a merge. <c>RowMerge.Versions.cs</c> decides which versions remain,
 /// <c>RowMerge.Tombstones.cs</c> handles forgotten tombstones, and <c>RowMerge.Leases.cs</c> decides when the merged
@@ -43,34 +45,28 @@ internal readonly partial struct RowMerge(
     /// <returns>Whether that changed anything.</returns>
     public static bool Run(Overlay rows, string table, SharedRecord remote, SharedTables shared, ulong sender = 0)
     {
-        if (shared.Find(table) is not { } found)
+        if (shared.Find(table) is not { } sharedTable)
         {
             // The sharing ended while this change was in flight.
             return false;
         }
 
         // A resolution is a local write, so this site must be the row's home, if the row has one.
-        if (remote.IsResolution && shared.RejectUnlessHome(found, remote.Key.Span) is { } rejection)
+        if (remote.IsResolution && shared.RejectUnlessHome(sharedTable, remote.Key.Span) is { } rejection)
         {
             rows.Fail(FailureKind.NotHome, rejection);
             return false;
         }
 
-        return new RowMerge(rows, shared, found, remote.Key).Run(remote, sender);
+        return new RowMerge(rows, shared, sharedTable, remote.Key).MergeAndStore(remote, sender);
     }
 
-    private bool Run(SharedRecord remote, ulong sender)
+    private bool MergeAndStore(SharedRecord remote, ulong sender)
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
-        var storedRecord = rows.Find(SystemTables.Versions, recordKey)?.Value;
-        // The row's value is stored in the table, and the rest of its record in $versions. Put them together. A row
-        // from before the sharing has no record, and counts as one write of the sharing's base origin.
-        var stored = SharedRows.Of(key, storedRecord, row?.Value, table.BaseOrigin);
-        // Example: writes a1 and b1 have expired here, while the sender has kept b1 alive and has not received a1.
-        // Reviving only b1 would let a client overwrite a1 without having read it. So skip the change. The sender sends
-        // the row again once it has a1.
-        if (shared.UsesRulesV3 && !remote.IsResolution && stored.MustDelayRevival(remote))
+        var stored = ReadStoredRecord(recordKey, row);
+        if (MustSkipForNow(stored, remote))
         {
             return false;
         }
@@ -83,38 +79,32 @@ internal readonly partial struct RowMerge(
         // 1. Find the versions that neither side has replaced. Stored lost versions may have been replaced too.
         DropReplacedLosses(local, remote);
         var result = CombineVersions(stored, remote, ref expiries);
-        // A resolution has no TTL of its own. It lasts as long as the version whose value it takes, or else as the
-        // longest-lived one.
-        if (shared.UsesRulesV2 && remote.IsResolution && remote.Versions.Newest is { IsDelete: false } written)
+        if (remote.IsResolution)
         {
-            expiries = expiries.With(
-                // The stamp that the resolution has just got.
-                MergedWrites.ExpiryStampOf(result),
-                localExpiries.OfResolution(local, written.Content)
-            );
+            expiries = WithExpiryOfResolution(expiries, remote, result, local, localExpiries);
         }
 
 #if CHAOS
         result = InjectBugs(local, remote, result);
 #endif
 
-        // 2. If there are several, they are concurrent, and the table's rule decides, unless it has done so before.
+        // 2. If several are left, they are concurrent, and the table's rule decides. The duplicates are the versions
+        // that it drops because a later one has the same value.
         ImmutableArray<Stamp> duplicates = [];
-        if (result.Versions.Length > 1 && !result.IsSame(local))
+        var hasNewConflict = result.Versions.Length > 1 && !result.IsSame(local);
+        if (hasNewConflict)
         {
-            // The duplicates are the agreed versions: those dropped because a later one has the same value.
             (result, duplicates) = ApplyConflictRule(local, result, expiries);
         }
 
         // 3. Decide when the remaining versions expire, and whether the row stays on its current lease.
         expiries = expiries.RetainOnly(result);
         var keepsLease = TryKeepLease(currentLease, local, localExpiries, result, ref expiries);
-        // The record also lists the writes that have expired here, so that a keep-alive can still revive them.
         expiries = WithExpiredWrites(expiries, result, stored, remote);
 
-        // 4. Store the record and the row, unless nothing has changed, or no version is left, as when a forgotten
-        // tombstone covers all that was sent.
-        if (result.Newest is null || (result.IsSame(local) && expiries.IsSame(stored.Expiries)))
+        // 4. Store the record and the row. No version is left if a forgotten tombstone covers all that was sent.
+        var hasNoVersion = result.Newest is null;
+        if (hasNoVersion || (result.IsSame(local) && expiries.IsSame(stored.Expiries)))
         {
             return false;
         }
@@ -131,6 +121,43 @@ internal readonly partial struct RowMerge(
         SharedRows.Store(rows, recordKey, record, local);
         StoreVisibleRow(local, record, currentLease, keepsLease);
         return true;
+    }
+
+    /// <summary>
+    /// Puts together the row's value, which is in its table, and the rest of its record, which is in <c>$versions</c>.
+    /// A row from before the sharing has no record, and counts as one write of the sharing's base origin.
+    /// </summary>
+    private SharedRecord ReadStoredRecord(byte[] recordKey, Row? row) =>
+        SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, row?.Value, table.BaseOrigin);
+
+    /// <summary>Whether the merge would revive only a part of a row that has expired here.</summary>
+    /// <remarks>
+    /// Example: the writes a1 and b1 have expired here, while the sender has kept b1 alive and has not received a1.
+    /// Reviving only b1 would let a client overwrite a1 without having read it. Skipping the change loses nothing,
+    /// because the sender sends the row again once it has a1.
+    /// </remarks>
+    private bool MustSkipForNow(SharedRecord stored, SharedRecord remote) =>
+        shared.UsesRulesV3 && !remote.IsResolution && stored.MustDelayRevival(remote);
+
+    /// <summary>
+    /// Adds the expiry of the version that a resolution has written. A resolution has no TTL of its own. It lasts as
+    /// long as the local version whose value it takes, or else as the longest-lived one. A delete gets no expiry.
+    /// </summary>
+    private Expiries WithExpiryOfResolution(
+        Expiries expiries,
+        SharedRecord resolution,
+        RowVersions resolved,
+        RowVersions local,
+        Expiries localExpiries
+    )
+    {
+        if (!shared.UsesRulesV2 || resolution.Versions.Newest is not { IsDelete: false } written)
+        {
+            return expiries;
+        }
+
+        var newStamp = MergedWrites.ExpiryStampOf(resolved);
+        return expiries.With(newStamp, localExpiries.OfResolution(local, written.Content));
     }
 
     /// <summary>
@@ -182,10 +209,11 @@ internal readonly partial struct RowMerge(
         var lease = keepsLease
             ? currentLease
             : ExpiryLeases.FindOrCreate(rows, record.Expiries.OfRow(result), currentLease);
+        // Any change of the versions gives the row a new revision, even if the newest stays: If-Match must notice it.
         if (lease != currentLease || !result.Versions.SequenceEqual(before.Versions))
         {
-            // A new concurrent version gives the row a new revision too, because If-Match must notice it. The content
-            // is copied, because a slice would keep all other versions in memory until the transaction ends.
+            // The content is copied, because a slice would keep all other versions in memory until the transaction
+            // ends.
             rows.Put(table.Name, key.Span, SystemTables.ContentType, newest.Content.ToArray(), lease);
         }
     }

@@ -57,6 +57,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// </summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
 
+    /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
+    public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
+
+    // Whether any version is not a delete.
     private bool HasValue => Versions.Versions.Any(static version => !version.IsDelete);
 
     /// <summary>The <see cref="Sender"/> of a stored record, without reading the rest.</summary>
@@ -112,9 +116,6 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         return writer.End();
     }
 
-    /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
-    public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
-
     /// <summary>
     /// Builds a write that replaces exactly the versions that its client has read. Its stamp, with the time 1, is only
     /// a placeholder.
@@ -162,22 +163,19 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         reader.Require(format is >= Format and <= FormatWithAgreed, "format is unknown");
         _ = reader.Slice(format == Format ? 0u : sizeof(ulong), "sender");
         var expiries = format >= FormatWithExpiries ? Expiries.Read(ref reader) : Expiries.None;
-        ImmutableArray<Stamp> agreed = [];
-        for (var left = format == FormatWithAgreed ? reader.U16("count of agreed versions") : 0; left > 0; left--)
-        {
-            agreed = agreed.Add(Stamp.At(reader.I64("time"), (ulong)reader.I64("origin")));
-        }
-
+        var agreed = format == FormatWithAgreed ? ReadAgreed(ref reader) : [];
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
         versions = record[reader.Offset..];
         return new SharedRecord(key, RowVersions.None) { Expiries = expiries, Agreed = agreed };
     }
 
-    /// <summary>Merges its versions with those of another record of the row.</summary>
+    /// <summary>
+    /// Merges its versions with those of another record of the row. First each side gets back the writes that have
+    /// expired there, if the other side has a later deadline for them. Otherwise the merge would take them for removed.
+    /// </summary>
     /// <param name="other">The other record.</param>
     /// <param name="revives">
-    /// Whether a write that has expired in one record returns if the other has a later deadline for it (see
-    /// <see cref="ExpiredWrites"/>). With false, that happens only if it was the row's only version.
+    /// False for older merge rules, under which an expired write returns only if it was the row's only version.
     /// </param>
     public RowVersions MergeVersions(SharedRecord other, bool revives) =>
         RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
@@ -205,8 +203,9 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
         // Wait if the other site has not seen some write that has expired here. In a row that is merged by columns, the
         // expiry is itself a delete with the latest stamp, which is not such a write.
-        var expiryStamp = Versions.Merged?.Last;
-        return Expiries.StampsWithDeadline().Any(write => write != expiryStamp && !other.Versions.Seen.Has(write));
+        var deleteByExpiry = Versions.Merged?.Last;
+        var expiredWrites = Expiries.StampsWithDeadline();
+        return expiredWrites.Any(write => write != deleteByExpiry && !other.Versions.Seen.Has(write));
     }
 
     /// <summary>
@@ -238,33 +237,51 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>
     /// The earliest expiry among the concurrent versions other than the newest; the default (never) if there is none.
     /// </summary>
-    internal Expiry FirstExpiryOfOlderVersions() =>
-        Expiries.IsEmpty
-            ? default
-            : Versions
-                .Versions.Skip(1)
-                .Select(one => Expiries.Of(one.Stamp))
-                .Where(static one => !one.IsNever)
-                .DefaultIfEmpty()
-                .MinBy(static one => one.Deadline);
+    internal Expiry FirstExpiryOfOlderVersions()
+    {
+        if (Expiries.IsEmpty)
+        {
+            return default;
+        }
 
-    /// <summary>The versions, with one that expired here revived if another site has kept it alive meanwhile.</summary>
+        var olderVersions = Versions.Versions.Skip(1);
+        return olderVersions
+            .Select(version => Expiries.Of(version.Stamp))
+            .Where(static expiry => !expiry.IsNever)
+            .DefaultIfEmpty()
+            .MinBy(static expiry => expiry.Deadline);
+    }
+
+    /// <summary>The versions, plus those that have expired here and that another site has kept alive.</summary>
     private RowVersions RevivedBy(SharedRecord other, bool revives)
     {
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
-        if (Versions is not { Merged: null, Versions: [var ended] } || !Expiries.IsExpiredVersion(ended))
-        {
-            return row;
-        }
 
-        // The only version has expired, which turned it into a tombstone with the same stamp. If the other site has a
-        // later deadline for that stamp, its version replaces the tombstone.
-        var isRenewed = other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline;
-        if (isRenewed && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive)
+        // A row's only version does not vanish when it expires, but becomes a tombstone with the same stamp.
+        var isExpiredTombstone = IsTombstone && Expiries.IsExpiredVersion(Versions.Newest!);
+        return isExpiredTombstone ? ReviveTombstone(row, Versions.Newest!.Stamp, other) : row;
+    }
+
+    /// <summary>Replaces an expired version with the other record's, if that has a later deadline.</summary>
+    private RowVersions ReviveTombstone(RowVersions row, Stamp expired, SharedRecord other)
+    {
+        var isRenewed = other.Expiries.Of(expired).Deadline > Expiries.Of(expired).Deadline;
+        if (isRenewed && other.Versions.Versions.FirstOrDefault(version => version.Stamp == expired) is { } alive)
         {
-            return RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive));
+            return RowVersions.Of(row.Seen, row.Versions.Where(version => version.Stamp != expired).Append(alive));
         }
 
         return row;
+    }
+
+    private static ImmutableArray<Stamp> ReadAgreed(scoped ref SpanReader reader)
+    {
+        ImmutableArray<Stamp> agreed = [];
+        for (int left = reader.U16("count of agreed versions"); left > 0; left--)
+        {
+            agreed = agreed.Add(Stamp.At(reader.I64("time"), (ulong)reader.I64("origin")));
+        }
+
+        return agreed;
     }
 }

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Determines which site wrote each change of a shared row. It compares the row's record (its versions and version
-/// vector) at that revision with the one before, in one read view.
+/// Tells readers of the change log which site caused each change of a shared row. The log does not store that. So this
+/// compares the row's record (its versions and its version vector, <c>Seen</c>) before and after the change, and finds
+/// the write that makes the difference. That write's origin identifies its site.
 /// </summary>
 /// <remarks>
 /// Example: a concurrent version from site B arrives at A, and is older than the one that A has. The row's newest
@@ -47,77 +48,74 @@ internal sealed class WritingSites(IRowReader rows)
         var after = SharedRecord.Read(stored.Value);
         // The earlier record is null if the row had none, or if the revision before is compacted.
         var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, recordKey, revision - 1) : null;
-        return earlier is null
-            ? names.Of(OriginOfFirstRecord(after, names))
-            : names.Of(OriginOf(SharedRecord.Read(earlier.Value), after, names));
+        var origin = earlier is null
+            ? OriginOfFirstRecord(after, names)
+            : OriginOfChange(SharedRecord.Read(earlier.Value), after, names);
+        return names.Of(origin);
     }
 
-    /// <summary>
-    /// The origin of the version that has arrived or expired in this change. The row's newest version may have arrived
-    /// earlier.
-    /// </summary>
-    private static ulong OriginOf(SharedRecord earlier, SharedRecord record, SiteNames names)
+    /// <summary>The origin of the write that has turned one record of a row into the next.</summary>
+    private static ulong OriginOfChange(SharedRecord before, SharedRecord after, SiteNames names)
     {
-        var before = earlier.Versions;
-        var after = record.Versions;
 #if CHAOS
         if (Mutant.Is(Mutant.NameNewestSite))
         {
-            return after.Newest!.Stamp.Origin;
+            return after.Versions.Newest!.Stamp.Origin;
         }
 
 #endif
-        // A row that is not merged by columns keeps its concurrent versions, so they can be compared one by one.
-        if (after.Merged is null)
+        if (HasExpiredAsMergedRow(after))
         {
-            if (after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp)) is { } arrived)
-            {
-                return arrived.Stamp.Origin;
-            }
-
-            // No version has arrived. If one that could expire is gone, report the site that wrote it. If one without
-            // an expiry is gone, a write has replaced it, and that write is found in the version vector below.
-            var expired = before.Versions.FirstOrDefault(old =>
-                !earlier.Expiries.Of(old.Stamp).IsNever && after.Versions.All(one => one.Stamp != old.Stamp)
-            );
-            if (expired is not null)
-            {
-                return expired.Stamp.Origin;
-            }
-        }
-        else if (record.Expiries.IsExpiredVersion(after.Newest!))
-        {
-            // A merged row has expired. Each site writes its own delete for that, but all must report the same site. So
-            // report the writer of the row's last version.
-            return before.Newest!.Stamp.Origin;
+            // Each site writes its own delete for that, but all must report the same site: the row's last writer.
+            return before.Versions.Newest!.Stamp.Origin;
         }
 
-        // Otherwise it is the latest write that the row had not seen before.
-        var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
+        var isMergedByColumns = after.Versions.Merged is not null;
+        if (isMergedByColumns)
+        {
+            return LatestOrigin(NewWrites(before.Versions, after.Versions), after.Versions);
+        }
+
+        // Any other row keeps its concurrent versions apart, so they can be compared one by one.
+        var changed = FindArrivedVersion(before.Versions, after.Versions) ?? FindExpiredVersion(before, after.Versions);
+        return changed?.Stamp.Origin ?? OriginWithoutNewVersion(before.Versions, after.Versions, names);
+    }
+
+    private static RowVersion? FindArrivedVersion(RowVersions before, RowVersions after) =>
+        after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp));
+
+    /// <summary>A version that had an expiry and is gone. One without an expiry can only have been replaced.</summary>
+    private static RowVersion? FindExpiredVersion(SharedRecord before, RowVersions after) =>
+        before.Versions.Versions.FirstOrDefault(old =>
+            !before.Expiries.Of(old.Stamp).IsNever && after.Versions.All(kept => kept.Stamp != old.Stamp)
+        );
+
+    /// <summary>The origin for a change in which no version arrived or expired. The version vector shows it.</summary>
+    private static ulong OriginWithoutNewVersion(RowVersions before, RowVersions after, SiteNames names)
+    {
+        var newWrites = NewWrites(before, after);
+        var hasLostVersion = after.Versions.Length < before.Versions.Length;
 #if CHAOS
-        if (Mutant.Is(Mutant.NameOwnSiteForRemoval))
-        {
-            return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
-        }
-
+        hasLostVersion &= !Mutant.Is(Mutant.NameOwnSiteForRemoval);
 #endif
-        if (after.Merged is null && after.Versions.Length < before.Versions.Length)
+        if (!hasLostVersion)
         {
-            // A version is gone and none has arrived. A local write always adds one, so another site has caused this:
-            // it has dropped a duplicate, or forgotten a tombstone. Reporting this site would make its subscriptions
-            // deliver the row's remaining version as a new write.
-            bool IsRemote(Stamp stamp) => !names.IsLocal(stamp.Origin);
-            writes = writes.Any(IsRemote) ? writes.Where(IsRemote) : StampsIn(after.Seen).Where(IsRemote);
+            return LatestOrigin(newWrites, after);
         }
 
-        return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
+        // A local write always adds a version, so another site has caused this: it has dropped a duplicate, or
+        // forgotten a tombstone. Reporting this site would make its subscriptions deliver the row's remaining version
+        // as a new write.
+        bool IsRemote(Stamp stamp) => !names.IsLocal(stamp.Origin);
+        var candidates = newWrites.Any(IsRemote) ? newWrites : StampsIn(after.Seen);
+        return LatestOrigin(candidates.Where(IsRemote), after);
     }
 
     /// <summary>The origin for a row that had no record, because it is new or from before the sharing.</summary>
     private static ulong OriginOfFirstRecord(SharedRecord record, SiteNames names)
     {
         var after = record.Versions;
-        if (after.Merged is not null && record.Expiries.IsExpiredVersion(after.Newest!))
+        if (HasExpiredAsMergedRow(record))
         {
             // A row from before the sharing has expired: report the site that had it, not the one that wrote the
             // delete.
@@ -131,7 +129,19 @@ internal sealed class WritingSites(IRowReader rows)
         return (arrived ?? after.Newest!).Stamp.Origin;
     }
 
+    /// <summary>Whether the row is merged by columns, and was deleted by its expiry rather than by a client.</summary>
+    private static bool HasExpiredAsMergedRow(SharedRecord record) =>
+        record.Versions.Merged is not null && record.Expiries.IsExpiredVersion(record.Versions.Newest!);
+
+    /// <summary>The latest write of each origin whose entry in the version vector has advanced.</summary>
+    private static IEnumerable<Stamp> NewWrites(RowVersions before, RowVersions after) =>
+        StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
+
+    /// <summary>The origin of the latest of some writes; if there are none, that of the row's newest version.</summary>
+    private static ulong LatestOrigin(IEnumerable<Stamp> writes, RowVersions row) =>
+        writes.DefaultIfEmpty(row.Newest!.Stamp).Max().Origin;
+
     /// <summary>The latest write of each origin in a version vector.</summary>
     private static IEnumerable<Stamp> StampsIn(VersionVector seen) =>
-        seen.Origins.Select(static one => Stamp.At(one.Number, one.Origin));
+        seen.Origins.Select(static entry => Stamp.At(entry.Number, entry.Origin));
 }

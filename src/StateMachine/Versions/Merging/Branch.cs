@@ -23,7 +23,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
     /// <summary>
-    /// Joins the columns of concurrent branches into those that readers see, each column by the rule of its form.
+    /// Joins the columns of concurrent branches into those that readers see. A column has one of four forms, each with
+    /// its own way of joining: a plain value (<c>Latest</c>), a <c>Sum</c>, a set or a map (both <c>Collection</c>).
     /// </summary>
     public static Columns Join(ImmutableArray<Branch> branches)
     {
@@ -35,14 +36,13 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         var joined = MergedRow.None.Columns.ToBuilder();
         foreach (var name in branches.SelectMany(static branch => branch.Columns.Keys).Distinct())
         {
-            // For each branch: the writes that it has seen, and its state of this column (null if it lacks the column).
             var states = branches
-                .Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name)))
+                .Select(branch => new ColumnState(branch.Seen, branch.Columns.GetValueOrDefault(name)))
                 .ToList();
             MergedColumn? column = ChooseForm(states) switch
             {
                 MergedColumn.Sum => states
-                    .Select(static one => one.Column)
+                    .Select(static state => state.Column)
                     .OfType<MergedColumn.Sum>()
                     .Aggregate(SumParts.Join),
                 MergedColumn.Collection collection => JoinItems(collection.IsMap, states),
@@ -78,81 +78,80 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     }
 
     /// <summary>
-    /// Chooses the form (plain value, sum, set or map) that a column has in the join, and returns a state of that form.
-    /// Branches usually agree. They differ if the column was dropped and re-added with another rule while a writer
-    /// still used the old rule. Then each state is scored by its latest write that a branch of another form had not
-    /// seen. The latest such write wins. Each form has a fixed number, its rank, and the higher rank breaks a tie.
+    /// Chooses the form that a column has in the join, and returns a state of that form. Branches differ in it only if
+    /// the column was dropped and re-added with another rule while a writer still used the old rule. Then the form with
+    /// the latest concurrent write wins. Each form has a fixed number, its rank, and the higher rank breaks a tie.
     /// </summary>
     /// <remarks>
     /// Example: a plain column is re-added as a sum. A adds to the sum at time 7, and B, which does not know of that
     /// change yet, writes a plain value at time 9. The join has B's plain value.
     /// </remarks>
-    private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> states)
+    private static MergedColumn? ChooseForm(List<ColumnState> states)
     {
-        var present = states.FindAll(static one => one.Column is not null);
-        return present.MaxBy(one => (ScoreOf(one.Column!, one.Seen), one.Column!.Rank)).Column;
+        var present = states.FindAll(static state => state.Column is not null);
+        return present.MaxBy(state => (LatestConcurrentWrite(state.Column!, state.Seen), state.Column!.Rank)).Column;
 
-        Stamp ScoreOf(MergedColumn column, VersionVector seen) =>
+        // The column's latest write that some branch with another form had not seen; the default stamp for none.
+        Stamp LatestConcurrentWrite(MergedColumn column, VersionVector seen) =>
             present
-                .Where(other => other.Column!.Rank != column.Rank)
-                .Select(other => column.LatestUnseen(seen, other.Seen))
+                .Where(rival => rival.Column!.Rank != column.Rank)
+                .Select(rival => column.LatestUnseen(seen, rival.Seen))
                 .DefaultIfEmpty()
                 .Max();
     }
 
-    /// <summary>
-    /// Joins a plain column: the latest value that no branch has replaced or removed. A branch has done so if it has
-    /// seen the value's write and does not have it.
-    /// </summary>
-    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> states) =>
+    /// <summary>Joins a plain column: the latest value that no branch has replaced or removed.</summary>
+    private static MergedColumn.Latest? JoinLatest(List<ColumnState> states) =>
         states
-            .Select(static one => one.Column)
+            .Select(static state => state.Column)
             .OfType<MergedColumn.Latest>()
-            .Where(value =>
-                states.TrueForAll(other =>
-                    !other.Seen.Has(value.Stamp) || (other.Column as MergedColumn.Latest)?.Stamp == value.Stamp
-                )
-            )
+            .Where(value => !states.Exists(state => state.HasRemoved(value)))
             .MaxBy(static value => value.Stamp);
 
-    /// <summary>
-    /// Joins a set or a map. A write of an item stays unless a branch has seen it and no longer has it.
-    /// </summary>
-    private static MergedColumn.Collection JoinItems(
-        bool isMap,
-        List<(VersionVector Seen, MergedColumn? Column)> states
-    )
+    /// <summary>Joins a set or a map. An item is an element of the set, or a member of the map.</summary>
+    private static MergedColumn.Collection JoinItems(bool isMap, List<ColumnState> states)
     {
         // Only the branches in which the column has the chosen form take part.
-        var present = states
-            .Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
-            .Select(static one => (one.Seen, ((MergedColumn.Collection)one.Column!).Items))
+        var branches = states
+            .Where(state => (state.Column as MergedColumn.Collection)?.IsMap == isMap)
+            .Select(static state => (state.Seen, ((MergedColumn.Collection)state.Column!).Items))
             .ToList();
-        // An item that all of them have with the same writes stays as it is, so only the others are decided.
-        var common = present.Skip(1).Aggregate(present[0].Items, static (all, one) => all.Intersect(one.Items));
-        var joined = new ItemIndex(new MergedColumn.Collection(isMap, common));
-        var others = present.SelectMany(one => one.Items.Except(common));
-        if (joined.HasUnitedSpellings || others.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
+
+        // 1. Start with the items that all branches have with the same writes. They need no decision.
+        var common = branches
+            .Skip(1)
+            .Aggregate(branches[0].Items, static (items, branch) => items.Intersect(branch.Items));
+        var joined = IndexOf(isMap, common);
+
+        // 2. Rarely, a branch also has a common item in a second spelling, such as 1.0 for 1. The writes of both must
+        // be decided together, so then no item counts as common.
+        var remainingItems = branches.SelectMany(branch => branch.Items.Except(common));
+        if (joined.HasUnitedSpellings || remainingItems.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
         {
-            // A branch has a common item in a second spelling, and the writes of both must be decided together.
             common = ItemList.Empty;
-            joined = new ItemIndex(MergedColumn.Collection.None(isMap));
+            joined = IndexOf(isMap, common);
         }
 
-        var differing = present.ConvertAll(one =>
-            (
-                one.Seen,
-                Items: new ItemIndex(new MergedColumn.Collection(isMap, ItemList.Empty.With(one.Items.Except(common))))
-            )
+        // 3. Decide the other items, write by write.
+        var differing = branches.ConvertAll(branch =>
+            (branch.Seen, Items: IndexOf(isMap, ItemList.Empty.With(branch.Items.Except(common))))
         );
-        foreach (var (_, items) in differing)
+        AddSurvivingWrites(joined, differing);
+        return joined.ToColumn();
+    }
+
+    /// <summary>Adds each write of an item, unless a branch has seen that write and no longer has it.</summary>
+    private static void AddSurvivingWrites(ItemIndex joined, List<(VersionVector Seen, ItemIndex Items)> branches)
+    {
+        foreach (var (_, items) in branches)
         {
-            foreach (var name in items.NamesExcept([]))
+            var allNames = items.NamesExcept([]);
+            foreach (var name in allNames)
             {
                 foreach (var (stamp, value) in items.Find(name)!.Writes)
                 {
-                    var survives = differing.TrueForAll(other =>
-                        !other.Seen.Has(stamp) || other.Items.Find(name)?.Writes.ContainsKey(stamp) == true
+                    var survives = branches.TrueForAll(branch =>
+                        !branch.Seen.Has(stamp) || branch.Items.Find(name)?.Writes.ContainsKey(stamp) == true
                     );
                     if (survives)
                     {
@@ -161,7 +160,18 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
                 }
             }
         }
+    }
 
-        return joined.ToColumn();
+    // An editable view of some items, in which all spellings of a JSON value are one item.
+    private static ItemIndex IndexOf(bool isMap, ItemList items) => new(new MergedColumn.Collection(isMap, items));
+
+    /// <summary>One column in one branch.</summary>
+    /// <param name="Seen">The writes that the branch was built on.</param>
+    /// <param name="Column">The column; null if the branch lacks it.</param>
+    private readonly record struct ColumnState(VersionVector Seen, MergedColumn? Column)
+    {
+        /// <summary>Whether the branch has seen the write of a plain value, and no longer has that value.</summary>
+        public bool HasRemoved(MergedColumn.Latest value) =>
+            Seen.Has(value.Stamp) && (Column as MergedColumn.Latest)?.Stamp != value.Stamp;
     }
 }

@@ -29,30 +29,38 @@ internal sealed record OpenItem(string Text, ImmutableSortedDictionary<Stamp, Re
 /// canonical text, so that different spellings of one JSON value are one item.
 /// </summary>
 /// <remarks>
-/// Decoding an item and computing its identity is slow. So a stored item is only indexed by a hash of its identity, and
-/// is opened when a caller names an item with that hash.
+/// A large set has many items, of which a write changes few, and decoding an item is slow. So each item is in one of
+/// two states. A stored item is still encoded, and is found by a hash of its identity. It is opened (decoded) when a
+/// caller names an item with that hash. All changes are made to open items, and <see cref="ToColumn"/> applies them to
+/// the stored list.
 /// </remarks>
 internal sealed class ItemIndex
 {
+    // The column as it was at the start. A position is an index into its items.
     private readonly MergedColumn.Collection _stored;
 
-    // For each hash, the position of the first stored item that has it. All later ones with that hash are open.
-    private readonly Dictionary<ulong, int> _positions;
+    // For each hash, the position of the first stored item that has it.
+    private readonly Dictionary<ulong, int> _positionByHash;
+
+    // The stored items that were opened. One that is listed here and is not in _open has been removed.
     private readonly HashSet<int> _openedPositions = [];
+
+    // The opened and the added items, by their identities.
     private readonly Dictionary<string, OpenItem> _open = new(StringComparer.Ordinal);
 
     /// <summary>Starts with the items of a column.</summary>
     public ItemIndex(MergedColumn.Collection column)
     {
         _stored = column;
-        _positions = new Dictionary<ulong, int>(column.Items.Count);
-        for (var at = 0; at < column.Items.Count; at++)
+        _positionByHash = new Dictionary<ulong, int>(column.Items.Count);
+        for (var position = 0; position < column.Items.Count; position++)
         {
-            var hash = JsonIdentity.HashOf(column.Items[at].Utf8Text);
-            if (!_positions.TryAdd(hash, at))
+            var hash = JsonIdentity.HashOf(column.Items[position].Utf8Text);
+            if (!_positionByHash.TryAdd(hash, position))
             {
-                Open(_positions[hash]);
-                Open(at);
+                // The hash can't tell these two items apart, so both are opened now.
+                Open(_positionByHash[hash]);
+                Open(position);
             }
         }
 
@@ -96,15 +104,17 @@ internal sealed class ItemIndex
     /// <summary>The names of all items, except for the stored ones at these positions.</summary>
     public List<ItemName> NamesExcept(HashSet<int> positions)
     {
+        // The result is taken from the open items. So note the excluded ones that are open already, and then open all
+        // that are not excluded.
         var excluded = _openedPositions
             .Where(positions.Contains)
-            .Select(at => JsonIdentity.Of(_stored.Items[at].Text))
+            .Select(position => JsonIdentity.Of(_stored.Items[position].Text))
             .ToHashSet(StringComparer.Ordinal);
-        for (var at = 0; at < _stored.Items.Count; at++)
+        for (var position = 0; position < _stored.Items.Count; position++)
         {
-            if (!positions.Contains(at))
+            if (!positions.Contains(position))
             {
-                Open(at);
+                Open(position);
             }
         }
 
@@ -120,9 +130,12 @@ internal sealed class ItemIndex
     public OpenItem? Find(ItemName name)
     {
         var areAllOpen = _openedPositions.Count == _stored.Items.Count;
-        if (!areAllOpen && _positions.TryGetValue(JsonIdentity.HashOf(Encoding.UTF8.GetBytes(name.Text)), out var at))
+        if (
+            !areAllOpen
+            && _positionByHash.TryGetValue(JsonIdentity.HashOf(Encoding.UTF8.GetBytes(name.Text)), out var position)
+        )
         {
-            Open(at);
+            Open(position);
         }
 
         return _open.GetValueOrDefault(name.Identity);
@@ -134,10 +147,10 @@ internal sealed class ItemIndex
     /// </summary>
     public void Add(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
     {
-        var known = Find(name) ?? new OpenItem(name.Text, Item.NoWrites);
+        var existing = Find(name) ?? new OpenItem(name.Text, Item.NoWrites);
         _open[name.Identity] = new OpenItem(
-            string.CompareOrdinal(known.Text, name.Text) < 0 ? known.Text : name.Text,
-            known.Writes.SetItem(stamp, memberValue)
+            string.CompareOrdinal(existing.Text, name.Text) < 0 ? existing.Text : name.Text,
+            existing.Writes.SetItem(stamp, memberValue)
         );
     }
 
@@ -148,19 +161,19 @@ internal sealed class ItemIndex
     /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
     public void Remove(ItemName name, VersionVector? seen = null)
     {
-        // The item stays if it has writes that the remover had not seen.
-        if (
-            Find(name) is { } item
-            && seen is not null
-            && item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp))) is { IsEmpty: false } left
-        )
+        var item = Find(name);
+        if (item is not null && seen is not null)
         {
-            _open[name.Identity] = item with { Writes = left };
+            // The item stays if it has writes that the remover had not seen.
+            var unseenWrites = item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp)));
+            if (!unseenWrites.IsEmpty)
+            {
+                _open[name.Identity] = item with { Writes = unseenWrites };
+                return;
+            }
         }
-        else
-        {
-            _open.Remove(name.Identity);
-        }
+
+        _open.Remove(name.Identity);
     }
 
     /// <summary>The column with these items.</summary>
@@ -171,10 +184,11 @@ internal sealed class ItemIndex
             static item => item.Writes,
             StringComparer.Ordinal
         );
-        foreach (var at in _openedPositions)
+        foreach (var position in _openedPositions)
         {
-            // Unless it is among the open items, it was removed, or has another spelling now.
-            changes.TryAdd(_stored.Items[at].Text, Item.NoWrites);
+            // Unless its text is among the open items, it was removed, or has another spelling now. A change without
+            // writes removes it from the stored list.
+            changes.TryAdd(_stored.Items[position].Text, Item.NoWrites);
         }
 
         return _stored with
@@ -192,16 +206,17 @@ internal sealed class ItemIndex
     private static byte[] QuotedNameOf(JsonProperty member) =>
         [(byte)'"', .. JsonMarshal.GetRawUtf8PropertyName(member), (byte)'"'];
 
+    // Whether an unopened item has exactly this text and value. If so, its position is added to "unchanged".
     private bool IsUnchanged(ReadOnlySpan<byte> text, ReadOnlySpan<byte> memberValue, HashSet<int> unchanged)
     {
         var isUnchanged =
-            _positions.TryGetValue(JsonIdentity.HashOf(text), out var at)
-            && !_openedPositions.Contains(at)
-            && _stored.Items[at].Utf8Text.SequenceEqual(text)
-            && _stored.Items[at].LastWrite.Value.Span.SequenceEqual(memberValue);
+            _positionByHash.TryGetValue(JsonIdentity.HashOf(text), out var position)
+            && !_openedPositions.Contains(position)
+            && _stored.Items[position].Utf8Text.SequenceEqual(text)
+            && _stored.Items[position].LastWrite.Value.Span.SequenceEqual(memberValue);
         if (isUnchanged)
         {
-            unchanged.Add(at);
+            unchanged.Add(position);
         }
 
         return isUnchanged;
@@ -217,7 +232,7 @@ internal sealed class ItemIndex
 
         var item = _stored.Items[position];
         var name = ItemName.Of(item.Text);
-        var known = _open.GetValueOrDefault(name.Identity) ?? new OpenItem(name.Text, Item.NoWrites);
-        _open[name.Identity] = known with { Writes = known.Writes.SetItems(item.Writes) };
+        var existing = _open.GetValueOrDefault(name.Identity) ?? new OpenItem(name.Text, Item.NoWrites);
+        _open[name.Identity] = existing with { Writes = existing.Writes.SetItems(item.Writes) };
     }
 }

@@ -33,17 +33,18 @@ internal sealed class ItemList : IReadOnlyList<Item>
     public static ItemList Read(ref SpanReader reader)
     {
         var count = reader.U32("item count");
+        // Look at the remaining bytes through a copy of the reader, so that the reader itself does not advance.
         var ahead = reader;
         var rest = ahead.Rest();
         reader.Require(count <= rest.Length / Item.MinLength, "items are cut short");
         var starts = new int[count + 1];
         var first = reader.Offset;
         ReadOnlySpan<byte> previous = default;
-        for (var at = 0; at < count; at++)
+        for (var index = 0; index < count; index++)
         {
             var text = Item.Validate(ref reader);
-            reader.Require(at == 0 || Item.Compare(previous, text) < 0, "items are out of order");
-            starts[at + 1] = reader.Offset - first;
+            reader.Require(index == 0 || Item.Compare(previous, text) < 0, "items are out of order");
+            starts[index + 1] = reader.Offset - first;
             previous = text;
         }
 
@@ -71,31 +72,33 @@ internal sealed class ItemList : IReadOnlyList<Item>
     /// </summary>
     public IEnumerable<(Item? Own, Item? Other)> Differences(ItemList other)
     {
-        var at = 0;
-        var otherAt = 0;
+        var index = 0;
+        var otherIndex = 0;
         while (true)
         {
-            var equal = CountEqual(at, other, otherAt);
-            at += equal;
-            otherAt += equal;
-            if (at == Count && otherAt == other.Count)
+            var equal = CountEqual(index, other, otherIndex);
+            index += equal;
+            otherIndex += equal;
+            if (index == Count && otherIndex == other.Count)
             {
                 yield break;
             }
 
-            var order = (at == Count, otherAt == other.Count) switch
-            {
-                (true, _) => 1,
-                (_, true) => -1,
-                _ => Item.Compare(this[at].Utf8Text, other[otherAt].Utf8Text),
-            };
-            yield return (order <= 0 ? this[at++] : null, order >= 0 ? other[otherAt++] : null);
+            // Negative if the next item is only in this list, positive if only in the other, and 0 if in both.
+            var order = CompareNext(index, other, otherIndex);
+            Item? ownItem = order <= 0 ? this[index++] : null;
+            Item? otherItem = order >= 0 ? other[otherIndex++] : null;
+            yield return (ownItem, otherItem);
         }
     }
 
     /// <summary>The items that both lists have, with the same writes.</summary>
-    public ItemList Intersect(ItemList other) =>
-        With(Except(other).Select(static item => Item.Of(item.Text, Item.NoWrites)));
+    public ItemList Intersect(ItemList other)
+    {
+        // A change without writes removes its item.
+        var removals = Except(other).Select(static item => Item.Of(item.Text, Item.NoWrites));
+        return With(removals);
+    }
 
     /// <summary>The items that the other list lacks, or has with other writes.</summary>
     public IEnumerable<Item> Except(ItemList other) =>
@@ -114,7 +117,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
         }
 
         // The result consists of runs of this list's items, and of the changes between them.
-        sorted.Sort(static (one, other) => Item.Compare(one.Utf8Text, other.Utf8Text));
+        sorted.Sort(static (left, right) => Item.Compare(left.Utf8Text, right.Utf8Text));
         var runs = new List<Run>();
         var next = 0;
         foreach (var change in sorted)
@@ -123,7 +126,8 @@ internal sealed class ItemList : IReadOnlyList<Item>
             runs.Add(new Run(this, next, position));
             if (change.HasWrites)
             {
-                runs.Add(new Run(new ItemList(change.Bytes.ToArray(), [0, change.Bytes.Length]), 0, 1));
+                var singleItem = new ItemList(change.Bytes.ToArray(), [0, change.Bytes.Length]);
+                runs.Add(new Run(singleItem, Start: 0, End: 1));
             }
 
             next = isThere ? position + 1 : position;
@@ -135,9 +139,9 @@ internal sealed class ItemList : IReadOnlyList<Item>
 
     public IEnumerator<Item> GetEnumerator()
     {
-        for (var at = 0; at < Count; at++)
+        for (var index = 0; index < Count; index++)
         {
-            yield return this[at];
+            yield return this[index];
         }
     }
 
@@ -151,23 +155,37 @@ internal sealed class ItemList : IReadOnlyList<Item>
         foreach (var run in runs)
         {
             run.Bytes.CopyTo(bytes.AsSpan(starts[count]));
+            // The items of the run all move by the same distance.
             var shift = starts[count] - run.List._starts[run.Start];
-            for (var at = run.Start; at < run.End; at++)
+            for (var index = run.Start; index < run.End; index++)
             {
-                starts[++count] = run.List._starts[at + 1] + shift;
+                starts[++count] = run.List._starts[index + 1] + shift;
             }
         }
 
         return new ItemList(bytes, starts);
     }
 
+    // Orders the next items of two lists by their texts. A list that has ended sorts last.
+    private int CompareNext(int index, ItemList other, int otherIndex)
+    {
+        if (index == Count)
+        {
+            return 1;
+        }
+
+        return otherIndex == other.Count ? -1 : Item.Compare(this[index].Utf8Text, other[otherIndex].Utf8Text);
+    }
+
     // How many items are the same in both lists, from these positions on. An item's bytes include its lengths, so
     // equal bytes divide into the same items.
-    private int CountEqual(int at, ItemList other, int otherAt)
+    private int CountEqual(int index, ItemList other, int otherIndex)
     {
-        var length = _bytes.AsSpan(_starts[at]).CommonPrefixLength(other._bytes.AsSpan(other._starts[otherAt]));
-        var end = Array.BinarySearch(_starts, _starts[at] + length);
-        return (end >= 0 ? end : ~end - 1) - at;
+        var length = _bytes.AsSpan(_starts[index]).CommonPrefixLength(other._bytes.AsSpan(other._starts[otherIndex]));
+        // If the equal bytes end inside an item, the search returns the complement of the position after that item.
+        var found = Array.BinarySearch(_starts, _starts[index] + length);
+        var firstDifferent = found >= 0 ? found : ~found - 1;
+        return firstDifferent - index;
     }
 
     // The position of the item with this text, or else the position at which it belongs.
@@ -183,7 +201,14 @@ internal sealed class ItemList : IReadOnlyList<Item>
                 return (middle, true);
             }
 
-            (from, end) = order < 0 ? (middle + 1, end) : (from, middle);
+            if (order < 0)
+            {
+                from = middle + 1;
+            }
+            else
+            {
+                end = middle;
+            }
         }
 
         return (from, false);

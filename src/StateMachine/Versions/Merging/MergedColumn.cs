@@ -6,10 +6,14 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The CRDT state of one column of a merged row: a last-writer-wins register, a counter, or an observed-remove set or
-/// map. All values are JSON, as the row has them. The <c>Merge</c> and <c>Write</c> methods here serve only rows in the
-/// older form, which has one state for each column, instead of a branch for each concurrent write.
+/// The stored state of one column of a row that is merged column by column. Beside the JSON value, it has what a merge
+/// needs to know about the writes. It has one of three forms, by the column's merge rule: <see cref="Latest"/> for a
+/// plain value, <see cref="Sum"/> for a counter, and <see cref="Collection"/> for a set or a map.
 /// </summary>
+/// <remarks>
+/// The <c>Merge</c> and <c>Write</c> methods here serve only rows in the older form of version 0.2.0, which has one
+/// state for each column. Newer rows have a <see cref="Branch"/> for each concurrent write, with its own columns.
+/// </remarks>
 internal abstract record MergedColumn
 {
     private MergedColumn() { }
@@ -56,15 +60,16 @@ internal abstract record MergedColumn
         VersionVector otherSeen
     )
     {
-        // At least one state is not null. A form with a lower rank is dropped, as if that replica had not written the
-        // column. The remaining state is still merged with null, because a set or map must lose the items that the
-        // other replica has seen and no longer has.
+        // At least one state is not null. If the forms differ, the one with the lower rank counts as not written. A
+        // single state is still merged with null, because a set or a map must lose the items that the other replica has
+        // seen and no longer has.
         if (one is null || other?.Rank > one.Rank)
         {
             return other!.Merge(other: null, seen: otherSeen, otherSeen: seen);
         }
 
-        return one.Merge(other?.Rank == one.Rank ? other : null, seen, otherSeen);
+        var otherOfSameForm = other?.Rank == one.Rank ? other : null;
+        return one.Merge(otherOfSameForm, seen, otherSeen);
     }
 
     /// <summary>Merges this state with another of the same form, or with null if the other replica has none.</summary>
@@ -118,7 +123,7 @@ internal abstract record MergedColumn
         {
             // The new part is the old part, plus the value, minus the current total. With the parts {A: 5, B: -2}, A
             // writes 10 by setting its part to 5 + 10 - 3 = 12.
-            var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
+            var part = Parts.TryGetValue(stamp.Origin, out var own) ? own.Part : "0";
             var newPart = Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total()));
             return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(newPart))));
         }
@@ -133,10 +138,10 @@ internal abstract record MergedColumn
             var parts = Parts;
             foreach (var (origin, part) in otherState.Parts)
             {
-                parts =
-                    parts.TryGetValue(origin, out var known) && known.Number >= part.Number
-                        ? parts
-                        : parts.SetItem(origin, part);
+                if (!parts.TryGetValue(origin, out var own) || part.Number > own.Number)
+                {
+                    parts = parts.SetItem(origin, part);
+                }
             }
 
             return new Sum(parts);
@@ -167,32 +172,33 @@ internal abstract record MergedColumn
     /// <param name="Items">Its elements or members.</param>
     public sealed record Collection(bool IsMap, ItemList Items) : MergedColumn
     {
+        /// <summary>The JSON array of the elements, or the object with each member's latest value.</summary>
         public override ReadOnlyMemory<byte>? Value
         {
             get
             {
                 // The brackets, and a comma between two items.
                 var length = 2 + Math.Max(0, Items.Count - 1);
-                for (var at = 0; at < Items.Count; at++)
+                for (var index = 0; index < Items.Count; index++)
                 {
-                    length += Items[at].Utf8Text.Length + (IsMap ? 1 + Items[at].LastWrite.Value.Length : 0);
+                    length += Items[index].Utf8Text.Length + (IsMap ? 1 + Items[index].LastWrite.Value.Length : 0);
                 }
 
                 var value = GC.AllocateUninitializedArray<byte>(length);
                 var json = new SpanWriter(value);
                 json.U8(IsMap ? (byte)'{' : (byte)'[');
-                for (var at = 0; at < Items.Count; at++)
+                for (var index = 0; index < Items.Count; index++)
                 {
-                    if (at > 0)
+                    if (index > 0)
                     {
                         json.U8((byte)',');
                     }
 
-                    json.Bytes(Items[at].Utf8Text);
+                    json.Bytes(Items[index].Utf8Text);
                     if (IsMap)
                     {
                         json.U8((byte)':');
-                        json.Bytes(Items[at].LastWrite.Value.Span);
+                        json.Bytes(Items[index].LastWrite.Value.Span);
                     }
                 }
 
@@ -218,16 +224,22 @@ internal abstract record MergedColumn
             in Stamp stamp
         )
         {
-            var known = Items.ToDictionary(static item => item.Text, StringComparer.Ordinal);
+            var storedByText = Items.ToDictionary(static item => item.Text, StringComparer.Ordinal);
             var written = new Dictionary<string, Item>(StringComparer.Ordinal);
             foreach (var (text, memberValue) in items)
             {
-                written[text] =
+                if (
                     rowExisted
-                    && known.TryGetValue(text, out var item)
-                    && item.LastWrite.Value.Span.SequenceEqual(memberValue.Span)
-                        ? item
-                        : Item.Of(text, Item.NoWrites.SetItem(stamp, memberValue));
+                    && storedByText.TryGetValue(text, out var storedItem)
+                    && storedItem.LastWrite.Value.Span.SequenceEqual(memberValue.Span)
+                )
+                {
+                    written[text] = storedItem;
+                }
+                else
+                {
+                    written[text] = Item.Of(text, Item.NoWrites.SetItem(stamp, memberValue));
+                }
             }
 
             return this with
@@ -239,8 +251,10 @@ internal abstract record MergedColumn
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
         {
             var changes = new List<Item>();
-            foreach (var (item, otherItem) in Items.Differences((other as Collection)?.Items ?? ItemList.Empty))
+            var otherItems = (other as Collection)?.Items ?? ItemList.Empty;
+            foreach (var (item, otherItem) in Items.Differences(otherItems))
             {
+                // Each side's writes of the item, by their stamps. A side that lacks the item has null, and no writes.
                 var writes = Item.NoWrites.SetItems(item?.Writes ?? []);
                 var otherWrites = Item.NoWrites.SetItems(otherItem?.Writes ?? []);
                 // A dot is the stamp of a write. One that only one side has stays, unless the other side has seen it,
@@ -250,6 +264,7 @@ internal abstract record MergedColumn
                     static dot => dot,
                     dot => writes.TryGetValue(dot, out var memberValue) ? memberValue : otherWrites[dot]
                 );
+                // If no write is left, this change removes the item.
                 changes.Add(Item.Of((item ?? otherItem!.Value).Text, merged));
             }
 

@@ -3,8 +3,9 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// Sets one column by its merge rule. Only what the client has really changed gets this write's stamp. A value that it
-// merely sent back keeps its old stamp, or it would beat a concurrent change.
+// MergedEdit builds one write of a row that is merged column by column. This part sets one column by its merge rule.
+// Only what the client has really changed gets this write's stamp, _writerStamp. A value that it merely sent back keeps
+// its old stamp, or it would beat a concurrent change.
 //
 // The parameter "read" is the context: a summary of the values that the client had read. It is null if the client sent
 // none, and the current row is then compared instead. _row is the row before this write, and _columns are its columns
@@ -27,30 +28,35 @@ public sealed partial class MergedEdit
                 SetItems(name, value, read);
                 break;
             default:
-                var json = JsonIdentity.BytesOf(value).ToArray();
-                // Compare with what the client has read, or else with the current value.
-                var isSame =
-                    read?.Has(name, item: "", JsonIdentity.Of(value))
-                    ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
-                if (isExplicit || !isSame)
-                {
-                    _columns[name] = new MergedColumn.Latest(_writerStamp, json);
-                }
-
+                SetPlainValue(name, value, read, isExplicit);
                 break;
         }
     }
 
+    private void SetPlainValue(string name, JsonElement value, ReadContext? read, bool isExplicit)
+    {
+        var json = JsonIdentity.BytesOf(value).ToArray();
+        var isUnchanged = read is null ? HasValue(name, json) : read.Has(name, item: "", JsonIdentity.Of(value));
+        if (isExplicit || !isUnchanged)
+        {
+            _columns[name] = new MergedColumn.Latest(_writerStamp, json);
+        }
+    }
+
+    private bool HasValue(string name, ReadOnlyMemory<byte> json) =>
+        _row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json);
+
+    /// <summary>
+    /// Adds the difference from the sum that the client has read, so that concurrent additions survive. Example: it
+    /// read 10 and puts 12, and the sum is 15 by now. The result is 17, or 12 with <see cref="AssignsSums"/>.
+    /// </summary>
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
         var sum = SumOf(name);
-        // The change is the difference from the sum that the client has read, so that concurrent additions survive.
-        // Example: it read 10 and puts 12, and the sum is 15 by now. Then 2 is added. If it read the current sum, the
-        // exact total is used, because the displayed one may be clamped.
+        // If the client has read the current sum, the exact total is used, because the displayed one may be clamped.
         var hasReadCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
         var change = Minus(value, hasReadCurrent ? sum.Total() : read!.SumOf(name));
-        // A number with too many digits to be added changes nothing. With AssignsSums, a put sets the sum to its value
-        // instead of adding the difference.
+        // A number with too many digits to be added changes nothing.
         if (SumParts.IsWithinLimits(value) && !IsZero(change))
         {
             sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
@@ -64,31 +70,50 @@ public sealed partial class MergedEdit
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var items = OpenCollection(name);
+
+        // Decoding an item is slow. So without a context, the items that are stored with exactly the same bytes are
+        // skipped in both loops. ChangedItemsOf collects their positions while it is enumerated.
+        var skippedPositions = new HashSet<int>();
+        var candidates = read is null ? items.ChangedItemsOf(value, skippedPositions) : ItemIndex.ItemsOf(value);
+
+        // memberValue is the value of a map's member, and is empty for an element of a set.
         var specified = new HashSet<string>(StringComparer.Ordinal);
-        // Without a context, an item that is stored with exactly these bytes is unchanged, and needs no closer look.
-        var unchanged = new HashSet<int>();
-        var listed = read is null ? items.ChangedItemsOf(value, unchanged) : ItemIndex.ItemsOf(value);
-        foreach (var (item, memberValue) in listed)
+        foreach (var (item, memberValue) in candidates)
         {
             specified.Add(item.Identity);
-            // An element of a set has an empty memberValue. An item's last write is the one that reads show.
-            var isSame =
-                read?.Has(name, item.Identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
-                ?? (items.Find(item) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
-            if (!isSame)
+            var isUnchanged = read is null ? HasItem(items, item, memberValue) : HasRead(read, name, item, memberValue);
+            if (!isUnchanged)
             {
                 items.Set(item, _writerStamp, memberValue);
             }
         }
 
-        // Remove only the items that the client has seen (all, if seen is null). A client that read an existing row,
-        // whose version vector has origins, has also seen the items of the column's earlier value, even if the row did
-        // not store them yet. So their stamp, the seed, counts as seen.
-        var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
-        foreach (var item in items.NamesExcept(unchanged).Where(item => !specified.Contains(item.Identity)))
+        var removableWrites = WritesSeenByClient(name, read);
+        foreach (var omitted in items.NamesExcept(skippedPositions).Where(item => !specified.Contains(item.Identity)))
         {
-            items.Remove(item, seen);
+            items.Remove(omitted, removableWrites);
         }
+    }
+
+    // Of an item's concurrent writes, reads show the last one.
+    private static bool HasItem(ItemIndex items, ItemName item, ReadOnlyMemory<byte> memberValue) =>
+        items.Find(item) is { } stored && JsonIdentity.AreSame(stored.Writes.Last().Value, memberValue);
+
+    private static bool HasRead(ReadContext read, string column, ItemName item, ReadOnlyMemory<byte> memberValue) =>
+        read.Has(column, item.Identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue));
+
+    /// <summary>The writes of a set or a map that the client has seen, and so may remove; null for all.</summary>
+    private static VersionVector? WritesSeenByClient(string column, ReadContext? read)
+    {
+        if (read is null)
+        {
+            return null;
+        }
+
+        // A row that is older than the column shows default items in it, which no client wrote. They all have one fixed
+        // stamp, the column's seed. Whoever has read the row has seen them too.
+        var hasReadExistingRow = !read.Seen.Origins.IsEmpty;
+        return hasReadExistingRow ? read.Seen.With(SeedOf(column)) : read.Seen;
     }
 
     // Applies a merge patch to a map column: null removes a member, and any other value patches it.
@@ -108,8 +133,8 @@ public sealed partial class MergedEdit
         }
     }
 
-    private static byte[] Minus(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-        MergedColumn.Sum.Add(one, MergedColumn.Sum.Negative(other));
+    private static byte[] Minus(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) =>
+        MergedColumn.Sum.Add(left, MergedColumn.Sum.Negative(right));
 
     private static bool IsZero(ReadOnlySpan<byte> number) => !number.ContainsAnyInRange((byte)'1', (byte)'9');
 
@@ -121,7 +146,7 @@ public sealed partial class MergedEdit
             return JsonIdentity.BytesOf(patch).ToArray();
         }
 
-        using var target = value is { } known ? JsonIdentity.Parse(known) : null;
+        using var target = value is { } json ? JsonIdentity.Parse(json) : null;
         return MergePatch.Apply(target?.RootElement ?? default, patch, keepNulls: false);
     }
 }

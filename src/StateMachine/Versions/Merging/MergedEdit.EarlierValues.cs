@@ -3,10 +3,14 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// Handles columns that were added after the row was written. Such a row does not store the column, and shows its
-// "earlier value", which the table defines. Example: a set is added with the earlier value ["new"]. The first write
-// that changes the set stores "new" under a fixed stamp, the column's seed. All writers use the same seed, so when one
-// of them removes "new", a concurrent writer does not bring it back.
+// MergedEdit builds one write of a row that is merged column by column. This part handles the columns that were added
+// after the row was written. Such a row does not store the column, and shows its "earlier value", which the table
+// defines. The first write that changes the column stores that value, in a way that counts once however many writers
+// do so concurrently:
+// - In a sum, it becomes the base: a part that all writers share, unlike the parts that each of them adds.
+// - In a set or a map, its items get a fixed stamp, the column's seed. Example: a set is added with the earlier value
+//   ["new"]. One writer removes "new". A concurrent writer stores it under the seed, which the first has seen, so the
+//   merge does not bring it back.
 //
 // _row is the row before this write, and _columns are its columns as this write changes them. _forms has each
 // column's merge rule and earlier value. _seen is the version vector of the writes that this one builds on.
@@ -27,11 +31,16 @@ public sealed partial class MergedEdit
         _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
 
     // Returns the state of a sum. If the row lacks the column, it starts as its earlier value.
-    private MergedColumn.Sum SumOf(string name) =>
-        _columns.GetValueOrDefault(name) as MergedColumn.Sum
-        ?? (
-            EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None
-        );
+    private MergedColumn.Sum SumOf(string name)
+    {
+        if (_columns.GetValueOrDefault(name) is MergedColumn.Sum stored)
+        {
+            return stored;
+        }
+
+        var earlier = EarlierOf(name);
+        return earlier.IsEmpty ? SumParts.None : SumParts.None.WithDefaultBase(earlier.Span);
+    }
 
     // Returns the editable items of a set or a map. If the row lacks the column, they start as its earlier value.
     private ItemIndex OpenCollection(string name)
@@ -71,12 +80,9 @@ public sealed partial class MergedEdit
     {
         foreach (var (name, form) in _forms)
         {
-            // Sums still has the parts of the deleted row. Cleared adds a negative part for each of them.
-            var removed = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
             if (form.Rule == ColumnRule.Sum)
             {
-                // An earlier value is a sum's base. Overwrite it with 0, even if this row has never stored it.
-                _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
+                _columns[name] = CancelledSum(name, hasEarlierValue: !form.Earlier.IsEmpty);
             }
             else if (form.Rule is ColumnRule.Set or ColumnRule.Map && HasItems(form.Earlier))
             {
@@ -84,6 +90,20 @@ public sealed partial class MergedEdit
                 _seen = _seen.With(SeedOf(name));
             }
         }
+    }
+
+    /// <summary>A sum of 0, which has a negative part for each amount that the deleted row had.</summary>
+    private MergedColumn.Sum CancelledSum(string name, bool hasEarlierValue)
+    {
+        // A deleted row has no columns, but still remembers the parts of its sums.
+        var oldSum = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
+        if (hasEarlierValue)
+        {
+            // A concurrent writer may store that value as the base, even if this row never did. So overwrite the base.
+            oldSum = oldSum.WithDefaultBase("0"u8);
+        }
+
+        return oldSum.Cleared(_seen);
     }
 
     /// <summary>

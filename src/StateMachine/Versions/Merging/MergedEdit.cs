@@ -10,8 +10,13 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// does not change keeps the stamps of its earlier writers, so concurrent changes of other columns or items survive.
 /// </summary>
 /// <remarks>
+/// Each column is stored in the form of its merge rule: a plain value with the stamp of its write (<c>Latest</c>), a
+/// <c>Sum</c> with a part for each writer, or a set or a map (<c>Collection</c>) with stamps for each item. The result
+/// is a branch: all columns as this write leaves them, and the version vector of the writes that it was built on.
+/// <para>
 /// This file has the steps of a write. <c>MergedEdit.Columns.cs</c> sets single columns, and
 /// <c>MergedEdit.EarlierValues.cs</c> handles columns that were added, or added again, after the row was written.
+/// </para>
 /// </remarks>
 public sealed partial class MergedEdit
 {
@@ -21,8 +26,13 @@ public sealed partial class MergedEdit
     /// <summary>2^64 divided by the golden ratio. Adding it repeatedly spreads ids over the whole range.</summary>
     private const ulong WriterIdStep = 0x9E3779B97F4A7C15;
 
+    // The row before this write.
     private readonly MergedRow _row;
+
+    // The merge rule of each column of the table; empty for a table without a schema.
     private readonly IReadOnlyDictionary<string, ColumnForm> _forms;
+
+    // The row's columns, as this write changes them.
     private readonly ImmutableSortedDictionary<string, MergedColumn>.Builder _columns;
 
     // The sets and maps that this write has opened. End moves them into the columns.
@@ -31,7 +41,7 @@ public sealed partial class MergedEdit
     // The stamp that the caller gave.
     private readonly Stamp _originalStamp;
 
-    // The stamp of the values that this write sets: the same time, with the id from WriterIdOf.
+    // The stamp of the values that this write sets: the same time, and usually the same origin (see WriterIdOf).
     private readonly Stamp _writerStamp;
 
     // The writes that this one builds on, and itself.
@@ -47,10 +57,10 @@ public sealed partial class MergedEdit
         _originalStamp = stamp;
         _forms = forms;
         // A live row is built on what its live writes have seen. A deleted one is built on all that was seen, so that
-        // the new write replaces it. WriterIdOf reads this value.
-        _seen = row.Exists ? row.SeenByWrites : row.Seen;
-        _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin));
-        _seen = _seen.With(_writerStamp);
+        // the new write replaces it.
+        var builtOn = row.Exists ? row.SeenByWrites : row.Seen;
+        _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin, row.Seen, builtOn));
+        _seen = builtOn.With(_writerStamp);
         _columns = (row.Exists ? row.Columns : MergedRow.None.Columns).ToBuilder();
         var wasDeleted = !row.Exists && !row.Seen.Origins.IsEmpty;
         if (wasDeleted)
@@ -92,15 +102,7 @@ public sealed partial class MergedEdit
             Set(member.Name, member.Value, read, isExplicit: false);
         }
 
-        // Remove the columns that the put omits. With a context, remove only plain values that the client has seen:
-        // others were written after its read, or are sums, sets or maps, which may have been.
-        foreach (var (name, column) in _columns.Where(column => !specified.Contains(column.Key)).ToList())
-        {
-            if (read is null || (column is MergedColumn.Latest latest && read.Seen.Has(latest.Stamp)))
-            {
-                _columns.Remove(name);
-            }
-        }
+        RemoveOmittedColumns(specified, read);
     }
 
     /// <summary>
@@ -220,6 +222,22 @@ public sealed partial class MergedEdit
     private static ItemName NameOf(ReadOnlyMemory<byte> element) =>
         new(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span));
 
+    /// <summary>
+    /// Removes the columns that a put omits. With a context, it removes only the plain values that the client has seen.
+    /// The other plain values were written after its read, and a sum, a set or a map may have been.
+    /// </summary>
+    private void RemoveOmittedColumns(HashSet<string> specified, ReadContext? read)
+    {
+        foreach (var (name, column) in _columns.Where(column => !specified.Contains(column.Key)).ToList())
+        {
+            if (read is null || (column is MergedColumn.Latest latest && read.Seen.Has(latest.Stamp)))
+            {
+                _columns.Remove(name);
+            }
+        }
+    }
+
+    /// <summary>Prepares the columns for the older form without branches, which version 0.2.0 reads.</summary>
     private void ConvertToUnbranched()
     {
         // The older form does not store how many decimal places a sum shows.
@@ -242,24 +260,36 @@ public sealed partial class MergedEdit
         }
     }
 
-    /// <summary>
-    /// Returns the id under which an origin writes this row, which is usually the origin itself. A version vector that
-    /// has a write of some id also covers all earlier writes of that id. But the origin's last write may have been
-    /// deleted or have expired, while a concurrent write keeps the row alive. The new write is then not built on that
-    /// last write, and must not claim to be. So it uses the next id in a fixed sequence.
-    /// </summary>
+    /// <summary>The id under which an origin writes a row. It is the origin itself, except in one rare case.</summary>
     /// <remarks>
-    /// Example: A adds "x" to a set at time 5, and that branch expires here while B's concurrent one stays. If A's next
-    /// branch had seen A up to time 9, a join with the old branch, alive elsewhere, would take "x" for removed.
+    /// Example: A adds "x" to a set at time 5. That branch expires here, while a concurrent one of B keeps the row
+    /// alive. At time 9, A writes again, built only on B's branch. With the id A, the new branch's version vector would
+    /// have {A: 9}, which also covers time 5. If the old branch is still alive at another replica, a merge would then
+    /// conclude that A has removed "x". So A writes under the next id of a fixed sequence instead.
     /// </remarks>
-    private ulong WriterIdOf(ulong origin)
+    private static ulong WriterIdOf(ulong origin, VersionVector seenByRow, VersionVector builtOn)
     {
-        while (_row.Seen.Origins.Any(one => one.Origin == origin && !_seen.Has(Stamp.At(one.Number, origin))))
+        var writerId = origin;
+        while (HasWriteOutside(builtOn, seenByRow, writerId))
         {
-            origin = unchecked(origin + WriterIdStep);
+            writerId = unchecked(writerId + WriterIdStep);
         }
 
-        return origin;
+        return writerId;
+    }
+
+    // Whether the row has seen a write of this id on which the new write is not built.
+    private static bool HasWriteOutside(VersionVector builtOn, VersionVector seenByRow, ulong writerId)
+    {
+        foreach (var (origin, lastWrite) in seenByRow.Origins)
+        {
+            if (origin == writerId && !builtOn.Has(Stamp.At(lastWrite, origin)))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private ColumnRule RuleOf(string name) => _forms.GetValueOrDefault(name).Rule;

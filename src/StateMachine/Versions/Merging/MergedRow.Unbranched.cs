@@ -5,9 +5,13 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// The older form of a merged row, which version 0.2.0 reads and writes. It has no branches (a state for each concurrent
-// write), but one set of columns for all its writes. It keeps them when it is deleted, because a concurrent update may
-// revive the row.
+// A MergedRow is a row whose concurrent writes are merged column by column. This part has its older form, which version
+// 0.2.0 reads and writes. The newer form keeps a branch (a set of columns) for each concurrent write. The older one has
+// a single set, Columns, which it keeps even when it is deleted, because a concurrent update may revive the row.
+//
+// Seen is the row's version vector, and Last the stamp of its latest write or delete. Writes are the stamps of the
+// writes that nothing has replaced or deleted; the row Exists while there is one. A column is a plain value with its
+// stamp (Latest), a Sum, or a set or a map (Collection).
 public sealed partial class MergedRow
 {
     private static readonly IReadOnlyDictionary<string, ColumnRule> _noRules = ImmutableDictionary<
@@ -77,15 +81,18 @@ public sealed partial class MergedRow
             );
         }
 
-        // The later write gives the head (the row's metadata). If it is the same write, the greater bytes win, so that
-        // all replicas agree.
-        var isLater = Last != other.Last ? Last > other.Last : Head.Span.SequenceCompareTo(other.Head.Span) >= 0;
-        var later = isLater ? this : other;
+        var later = HasLaterHeadThan(other) ? this : other;
         // A write stays live unless the other side has seen it and no longer has it.
         var liveWrites = Dots.Merge(Writes, Seen, other.Writes, other.Seen);
         return new MergedRow(Seen.With(other.Seen), liveWrites, later.Last, later.Head, columns.ToImmutable());
     }
 
+    // The later write gives a merge its head (the row's metadata). For one and the same write, the greater bytes win,
+    // so that all replicas agree.
+    private bool HasLaterHeadThan(MergedRow other) =>
+        Last != other.Last ? Last > other.Last : Head.Span.SequenceCompareTo(other.Head.Span) >= 0;
+
+    // Writes a value by the column's rule. The stored column is null if the row lacks it.
     private MergedColumn WriteColumn(MergedColumn? column, JsonElement value, in Stamp stamp, ColumnRule rule)
     {
         var text = JsonMarshal.GetRawUtf8Value(value);
@@ -102,7 +109,7 @@ public sealed partial class MergedRow
                 return map.Write(MembersOf(value), Exists, stamp);
             default:
                 // An unchanged value keeps its stamp, so that it does not beat a concurrent change of the column.
-                if (Exists && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text))
+                if (Exists && column is MergedColumn.Latest { Json: { } stored } && stored.Span.SequenceEqual(text))
                 {
                     return column;
                 }

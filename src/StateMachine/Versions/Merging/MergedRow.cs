@@ -23,11 +23,11 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </remarks>
 public sealed partial class MergedRow
 {
-    // Both are unset in the older form.
+    // The stored branches and sums. Both are unset in the older form, which stores its columns instead.
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
-    // Both are computed when they are first needed. A merge or a page needs neither of most rows that it reads.
+    // These cache Columns and Content. Most rows are only merged or sent on, which needs neither.
     private ImmutableSortedDictionary<string, MergedColumn>? _columns;
     private byte[]? _content;
 
@@ -92,13 +92,16 @@ public sealed partial class MergedRow
     internal ImmutableArray<Branch> Branches =>
         IsBranched ? _branches : [.. Writes.Select(write => new Branch(write, Head, Seen, Columns))];
 
-    /// <summary>The version vector that the row's live writes were built on.</summary>
+    /// <summary>
+    /// The version vector that the row's live writes were built on. Unlike <see cref="Seen"/>, it lacks concurrent
+    /// writes that were deleted or have expired.
+    /// </summary>
     internal VersionVector SeenByWrites =>
         Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
 
     /// <summary>
-    /// The newest state of each part of each sum, including those of removed branches. A write that creates the row
-    /// again needs them to cancel the old amounts.
+    /// The row's sum columns, which outlast its branches. A sum has a part for each writer, and this has the newest
+    /// state of each part. A write that creates a deleted row again needs them to cancel the old amounts.
     /// </summary>
     /// <remarks>
     /// Example: A has added 5, and the row is deleted and created again with the sum 0. A concurrent update survives
@@ -187,9 +190,9 @@ public sealed partial class MergedRow
     internal byte[] Json()
     {
         var values = Columns.Select(static column => (Name: column.Key, column.Value.Value)).ToList();
-        // Names with escapes may need more, and then the buffer grows.
+        // The capacity is for two braces, and each member with two quotes, a colon and a comma. Escapes may need more.
         var json = new ArrayBufferWriter<byte>(
-            2 + values.Sum(static one => one.Name.Length + 4 + (one.Value?.Length ?? 0))
+            2 + values.Sum(static member => member.Name.Length + 4 + (member.Value?.Length ?? 0))
         );
         json.Write("{"u8);
         foreach (var (name, column) in values)
@@ -235,7 +238,7 @@ public sealed partial class MergedRow
             {
                 sums = sums.SetItem(
                     name,
-                    sums.GetValueOrDefault(name) is MergedColumn.Sum known ? SumParts.Join(known, sum) : sum
+                    sums.GetValueOrDefault(name) is MergedColumn.Sum existing ? SumParts.Join(existing, sum) : sum
                 );
             }
         }

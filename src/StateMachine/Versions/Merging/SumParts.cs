@@ -6,8 +6,9 @@ using Sum = RaftCluster.StateMachine.Versions.Merging.MergedColumn.Sum;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The operations on a sum column: a counter whose value is the total of its parts. Each part has a key, an amount, and
-/// a number that tells which of two states of that part is newer. There are four kinds of keys:
+/// The operations on a sum column: a counter whose value is the total of its parts. <c>Parts</c> maps a key to an
+/// amount as decimal text (<c>Part</c>), and to a <c>Number</c> that rises with each change of that amount. For each
+/// key, a merge keeps the amount with the higher number. There are four kinds of keys:
 /// <code>
 /// A      (an origin)       all that this writer has added
 /// ~A     (its complement)  the negative amount that cancels those additions
@@ -22,9 +23,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </remarks>
 public static class SumParts
 {
-    // The keys of the base and the scale, and the number of a default. That is low, so that an assignment wins.
-    private const ulong BaseOrigin = 0;
-    private const ulong ScaleOrigin = 1UL << 63;
+    private const ulong BaseKey = 0;
+    private const ulong ScaleKey = 1UL << 63;
+
+    // The number of a base that a default has set. It is low, so that any assignment wins over it.
     private const long DefaultBaseNumber = 1;
 
     /// <summary>How many bits of a base's number distinguish writers with equal times.</summary>
@@ -44,20 +46,21 @@ public static class SumParts
         // The total is decimal text, such as -12.50.
         var total = sum.Total();
         var decimals = DecimalsOf(total);
-        var point = decimals == 0 ? total.Length : total.Length - decimals - 1;
+        var integerLength = decimals == 0 ? total.Length : total.Length - decimals - 1;
         var sign = total[0] == '-' ? "-" : "";
-        if (point - sign.Length > DecimalText.MaximumDigits)
+        if (integerLength - sign.Length > DecimalText.MaximumDigits)
         {
             return Encoding.ASCII.GetBytes(sign + new string('9', DecimalText.MaximumDigits));
         }
 
-        // Drop trailing zeros, but not below the recorded scale.
+        // Drop trailing zeros, but not below the recorded scale. With the scale 2, 1.5000 shows as 1.50.
         if (decimals > 0 && sum.Scale() is { } scale)
         {
-            decimals = Math.Max(scale, total.AsSpan(point + 1).TrimEnd((byte)'0').Length);
+            var significantDecimals = total.AsSpan(integerLength + 1).TrimEnd((byte)'0').Length;
+            decimals = Math.Max(scale, significantDecimals);
         }
 
-        return total.AsMemory(0, decimals == 0 ? point : point + 1 + decimals);
+        return total.AsMemory(0, decimals == 0 ? integerLength : integerLength + 1 + decimals);
     }
 
     /// <summary>
@@ -68,29 +71,23 @@ public static class SumParts
     {
         var scale = ScaleOf(value);
         // Without a recorded scale, a sum shows the decimal places of its total. A scale is needed only to show fewer.
-        var hasScaleAlready = sum.Scale() is { } known ? known == scale : DecimalsOf(sum.Total()) <= scale;
+        var hasScaleAlready = sum.Scale() is { } recorded ? recorded == scale : DecimalsOf(sum.Total()) <= scale;
         return hasScaleAlready ? sum : sum.WithScale(scale, stamp);
     }
 
     /// <summary>Returns a copy without the scale, for the older form of rows that version 0.2.0 reads.</summary>
-    internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleOrigin));
+    internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleKey));
 
     /// <summary>Merges two sums, keeping the newest of each part.</summary>
-    internal static Sum Join(Sum one, Sum other)
+    internal static Sum Join(Sum first, Sum second)
     {
-        // In a part, Number tells which state is newer, and Part is the amount as decimal text.
-        var parts = one.Parts;
-        foreach (var (origin, part) in other.Parts)
+        var parts = first.Parts;
+        foreach (var (key, part) in second.Parts)
         {
-            // The higher number wins, and the greater text breaks a tie.
-            var keepsOwnPart =
-                parts.TryGetValue(origin, out var known)
-                && (
-                    known.Number != part.Number
-                        ? known.Number > part.Number
-                        : string.CompareOrdinal(known.Part, part.Part) >= 0
-                );
-            parts = keepsOwnPart ? parts : parts.SetItem(origin, part);
+            if (!parts.TryGetValue(key, out var existing) || IsNewer(part, existing))
+            {
+                parts = parts.SetItem(key, part);
+            }
         }
 
         return new Sum(parts);
@@ -103,12 +100,15 @@ public static class SumParts
     /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
     {
-        var part = Encoding.ASCII.GetBytes(sum.Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0");
+        var ownAmount = sum.Parts.TryGetValue(stamp.Origin, out var own) ? own.Part : "0";
         // An amount with more decimal places widens the recorded scale.
-        sum = sum.Scale() is { } scale && ScaleOf(amount) > scale ? sum.WithScale(ScaleOf(amount), stamp) : sum;
-        return new Sum(
-            sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount))))
-        );
+        if (sum.Scale() is { } scale && ScaleOf(amount) > scale)
+        {
+            sum = sum.WithScale(ScaleOf(amount), stamp);
+        }
+
+        var newAmount = Encoding.ASCII.GetString(Sum.Add(Encoding.ASCII.GetBytes(ownAmount), amount));
+        return new Sum(sum.Parts.SetItem(stamp.Origin, (stamp.Number, newAmount)));
     }
 
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
@@ -117,19 +117,16 @@ public static class SumParts
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
-        // Write numbers start at 1, so the test with 1 asks whether the vector knows that origin at all. That skips the
-        // base, the scale and earlier cancellations, whose keys are not origins.
-        var partsOfWriters = sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key)));
-        foreach (var (origin, (number, part)) in partsOfWriters)
+        // This skips the base, the scale and earlier cancellations, whose keys are not origins.
+        var partsOfWriters = sum.Parts.Where(part => HasOrigin(writers, part.Key));
+        foreach (var (origin, (number, amount)) in partsOfWriters)
         {
-            parts = parts.SetItem(
-                ~origin,
-                (number, Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(part))))
-            );
+            var negated = Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(amount)));
+            parts = parts.SetItem(~origin, (number, negated));
         }
 
         // The base is not cancelled by another part, but overwritten with 0.
-        return parts.ContainsKey(BaseOrigin) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
+        return parts.ContainsKey(BaseKey) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
     }
 
     /// <summary>
@@ -137,6 +134,15 @@ public static class SumParts
     /// </summary>
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, VersionVector writers, in Stamp stamp) =>
         sum.Cleared(writers).WithBase(NumberOf(stamp), value);
+
+    // The higher number wins, and the greater text breaks a tie.
+    private static bool IsNewer((long Number, string Part) part, (long Number, string Part) existing) =>
+        part.Number != existing.Number
+            ? part.Number > existing.Number
+            : string.CompareOrdinal(part.Part, existing.Part) > 0;
+
+    // Write numbers start at 1, so a version vector that knows an origin at all covers its write 1.
+    private static bool HasOrigin(VersionVector writers, ulong origin) => writers.Has(Stamp.At(1, origin));
 
     // The number of a base or a scale: the write's time, with some bits of its origin to break ties.
     private static long NumberOf(in Stamp stamp) =>
@@ -146,24 +152,27 @@ public static class SumParts
     private static int DecimalsOf(ReadOnlySpan<byte> number) =>
         number.IndexOf((byte)'.') is >= 0 and var point ? number.Length - point - 1 : 0;
 
-    // The decimal places of any number. Adding it to 0 first removes an exponent: 15e-1 becomes 1.5.
-    private static int ScaleOf(ReadOnlySpan<byte> number) => DecimalsOf(Sum.Add("0"u8, number));
+    // The decimal places of any number.
+    private static int ScaleOf(ReadOnlySpan<byte> number) => DecimalsOf(WithoutExponent(number));
 
+    // Adding a number to 0 removes its exponent: 15e-1 becomes 1.5.
+    private static byte[] WithoutExponent(ReadOnlySpan<byte> number) => Sum.Add("0"u8, number);
+
+    // How many decimal places the sum is recorded to show; null if nothing is recorded.
     private static int? Scale(this Sum sum) =>
-        sum.Parts.TryGetValue(ScaleOrigin, out var zero) ? ScaleOf(Encoding.ASCII.GetBytes(zero.Part)) : null;
+        sum.Parts.TryGetValue(ScaleKey, out var zero) ? ScaleOf(Encoding.ASCII.GetBytes(zero.Part)) : null;
 
-    private static Sum WithScale(this Sum sum, int scale, in Stamp stamp) =>
-        new(sum.Parts.SetItem(ScaleOrigin, (NumberOf(stamp), scale == 0 ? "0" : "0." + new string('0', scale))));
+    private static Sum WithScale(this Sum sum, int scale, in Stamp stamp)
+    {
+        var zero = scale == 0 ? "0" : "0." + new string('0', scale);
+        return new Sum(sum.Parts.SetItem(ScaleKey, (NumberOf(stamp), zero)));
+    }
 
-    // Replaces the base. Its number always rises, so that the new base wins a merge with the old one.
-    private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value) =>
-        new(
-            sum.Parts.SetItem(
-                BaseOrigin,
-                (
-                    Math.Max(number, sum.Parts.GetValueOrDefault(BaseOrigin).Number + 1),
-                    Encoding.ASCII.GetString(Sum.Add("0"u8, value))
-                )
-            )
-        );
+    private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value)
+    {
+        // The number always rises, so that the new base wins a merge with the old one.
+        var newNumber = Math.Max(number, sum.Parts.GetValueOrDefault(BaseKey).Number + 1);
+        var amount = Encoding.ASCII.GetString(WithoutExponent(value));
+        return new Sum(sum.Parts.SetItem(BaseKey, (newNumber, amount)));
+    }
 }

@@ -37,7 +37,7 @@ internal sealed class ThreeWayMerge
 
     // The row as the writer saw it, the row that it wrote, and the leader's times and UUIDs for columns that it lacks.
     private readonly JsonMembers _base;
-    private readonly JsonMembers _value;
+    private readonly JsonMembers _written;
     private readonly JsonMembers _generated;
     private readonly bool _isInsert;
     private readonly bool _isDelete;
@@ -58,7 +58,7 @@ internal sealed class ThreeWayMerge
         _isInsert = seen.IsEmpty;
         _isDelete = value.IsEmpty;
         _base = JsonMembers.Read(seen) ?? new();
-        _value = JsonMembers.Read(value) ?? new();
+        _written = JsonMembers.Read(value) ?? new();
         _generated = JsonMembers.Read(generated) ?? new();
     }
 
@@ -90,8 +90,8 @@ internal sealed class ThreeWayMerge
         return _isDelete ? Delete(columns, row) : Update(columns, row, overwrites);
     }
 
-    private static ReadOnlyMemory<byte> FirstNonEmpty(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> otherwise) =>
-        one.IsEmpty ? otherwise : one;
+    private static ReadOnlyMemory<byte> FirstNonEmpty(ReadOnlyMemory<byte> preferred, ReadOnlyMemory<byte> otherwise) =>
+        preferred.IsEmpty ? otherwise : preferred;
 
     private static MergeResult.Unfit MissingValue(TableColumn column) =>
         new($"the column '{column.Name}' needs a value of its type");
@@ -111,13 +111,13 @@ internal sealed class ThreeWayMerge
 
         if (IsSchemaless)
         {
-            return new MergeResult.Changed(_value.ToJson());
+            return new MergeResult.Changed(_written.ToJson());
         }
 
         var row = new JsonMembers();
         foreach (var column in _columns)
         {
-            var value = column.Allows(_value[column.Name].Span) ? _value[column.Name] : DefaultOf(column);
+            var value = column.Allows(_written[column.Name].Span) ? _written[column.Name] : DefaultOf(column);
             if (value.IsEmpty)
             {
                 return MissingValue(column);
@@ -154,9 +154,10 @@ internal sealed class ThreeWayMerge
         {
             var name = column.Name;
             var from = BaseOf(column, row);
-            var to = IsSchemaless ? _value[name] : FirstNonEmpty(_value[name], DefaultOf(column));
-            // Skip the columns that the writer has not changed: those that neither of its rows has, and equal values.
-            if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
+            var to = IsSchemaless ? _written[name] : FirstNonEmpty(_written[name], DefaultOf(column));
+            // Skip the columns that the writer has not changed.
+            var isUnknownToWriter = _written[name].IsEmpty && _base[name].IsEmpty;
+            if (isUnknownToWriter || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
             }
@@ -191,7 +192,7 @@ internal sealed class ThreeWayMerge
         return isChanged ? new MergeResult.Changed(row.ToJson()) : new MergeResult.Unchanged();
     }
 
-    /// <summary>The value that the writer saw in a column. If the base lacks the column, that is its default.</summary>
+    /// <summary>The value that the writer saw in a column. It is guessed if the base lacks the column.</summary>
     private ReadOnlyMemory<byte> BaseOf(TableColumn column, JsonMembers row)
     {
         if (IsSchemaless || !_base[column.Name].IsEmpty)
@@ -205,12 +206,26 @@ internal sealed class ThreeWayMerge
             return _null;
         }
 
-        // The base lacks the column, so what the writer saw must be guessed. If the row has the current default, assume
-        // that the writer saw that. Otherwise assume Earlier, the value that rows from before the column show. Without
-        // one, a plain column (rule Newest) was null, and a sum, a set or a map had its default.
-        return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
-            ? column.Default
-            : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
+        return GuessMissingBase(column, row);
+    }
+
+    /// <summary>Guesses what an updating writer saw in a column that its base lacks, such as one added since.</summary>
+    private static ReadOnlyMemory<byte> GuessMissingBase(TableColumn column, JsonMembers row)
+    {
+        var rowHasDefault = !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default);
+        if (rowHasDefault)
+        {
+            return column.Default;
+        }
+
+        // Earlier is the value that the rows from before the column was added show in it.
+        if (!column.Earlier.IsEmpty)
+        {
+            return column.Earlier;
+        }
+
+        // A plain column was null, and a sum, a set or a map had its default.
+        return column.Rule == ColumnRule.Newest ? _null : column.Default;
     }
 
     private ReadOnlyMemory<byte> DefaultOf(TableColumn column) =>
@@ -221,7 +236,7 @@ internal sealed class ThreeWayMerge
     private ImmutableArray<TableColumn> MembersAsColumns(JsonMembers row) =>
         [
             .. row
-                .Names.Concat(_value.Names)
+                .Names.Concat(_written.Names)
                 .Concat(_base.Names)
                 .Distinct(StringComparer.Ordinal)
                 .Select(static name => new TableColumn(

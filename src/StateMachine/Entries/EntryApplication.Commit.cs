@@ -1,0 +1,136 @@
+using System.Text;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+// EntryApplication applies log entries to the rows. This part writes an accepted transaction, whose changes an Overlay
+// has buffered, as one revision. Each change goes to two places: to the store (_rows), and to the revision's record for
+// the change log (_changes), from which the state hash is computed. _shared knows the tables that are shared with other
+// sites. "position" is the store's applied position, whose revision and state hash a commit advances.
+internal sealed partial class EntryApplication
+{
+    /// <summary>Writes a transaction's changes as one revision. Creates no revision if nothing changed.</summary>
+    /// <param name="position">The position before the transaction; updated to the position after it.</param>
+    /// <param name="overlay">The transaction's changes.</param>
+    /// <param name="cleared">A range to remove in the same revision; null for none.</param>
+    /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
+    private void Commit(
+        ref AppliedPosition position,
+        Overlay overlay,
+        RangeRemoval? cleared = null,
+        bool isStamped = false
+    )
+    {
+        // 1. Add the changes that follow from the transaction's own.
+        AddLeaseEndsAndVersionRecords(position, overlay, isStamped, ref cleared);
+
+        // 2. If the transaction asks for it, raise the floor (the oldest readable revision), and jump ahead to a
+        // higher revision number. Such a jump creates a revision even if no row changes.
+        _rows.RaiseFloor(overlay.Floor);
+        var hasRevision = overlay.Raises;
+        if (hasRevision)
+        {
+            position = position with { Revision = overlay.Revision - 1 };
+            BeginRevision(position);
+            _changes.MarkRaised();
+        }
+
+        // 3. Write the rows and the range removal. The first change begins the revision.
+        foreach (var row in overlay.Changes)
+        {
+            BeginRevisionOnce(position, ref hasRevision);
+            Write(row, overlay.Revision);
+            UpdateDerivedState(row);
+        }
+
+        if (cleared is { } removed)
+        {
+            BeginRevisionOnce(position, ref hasRevision);
+            _rows.RemoveAll(removed.Table, removed.Range, removed.Size, overlay.Revision);
+            _changes.AddClear(removed.Table, removed.Range, removed.Size);
+        }
+
+        if (!hasRevision)
+        {
+            return;
+        }
+
+        // 4. Update the lists of rows on each lease, and complete the revision.
+        foreach (var (lease, row, listed) in overlay.Lists.Changes)
+        {
+            _rows.SetListed(lease, row, listed);
+        }
+
+        CompleteRevision(ref position);
+    }
+
+    /// <summary>
+    /// Adds to the overlay the ends of leases that have lost their last row, and the version records of shared rows,
+    /// which say when and where each was written. If the transaction stops sharing a table, that table's version
+    /// records become the range to remove.
+    /// </summary>
+    private void AddLeaseEndsAndVersionRecords(
+        in AppliedPosition position,
+        Overlay overlay,
+        bool isStamped,
+        ref RangeRemoval? cleared
+    )
+    {
+        // If any table is shared, record the rows that have expired. Only from version 2 of the merge rules on is an
+        // expiry replicated as such.
+        if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
+        {
+            // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
+            RowExpiry.ExpireAll(overlay, _shared);
+        }
+
+        TransactionEvaluation.EndUnusedLeases(overlay);
+
+        // Give local writes of shared rows their stamps. Changes from another site have them already.
+        if (_shared.Any && !isStamped)
+        {
+            LocalWrites.StampAll(overlay, _shared);
+            cleared ??= EndSharing(position, overlay);
+        }
+
+        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them.
+        RowExpiry.RenewRecords(overlay, _shared);
+    }
+
+    private void Write(OverlayRow row, long revision)
+    {
+        // Find also selects the row that _rows.Write and _rows.Remove act on.
+        var found = _rows.Find(row.Id.Table, row.Id.Key);
+        Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");
+        if (row.Metadata.Exists)
+        {
+            Span<byte> contentType = stackalloc byte[FieldLimits.MaximumContentTypeLength];
+            contentType = contentType[..Encoding.UTF8.GetBytes(row.ContentType.AsSpan(), contentType)];
+            _rows.Write(row.Metadata, contentType, row.Value.Span);
+            _changes.AddWrite(found, row.Id.Table, row.Id.Key, contentType, row.Value.Span, row.Metadata.Lease);
+        }
+        else
+        {
+            _rows.Remove(revision);
+            _changes.AddDelete(found, row.Id.Table, row.Id.Key);
+        }
+    }
+
+    private void BeginRevisionOnce(in AppliedPosition position, ref bool hasRevision)
+    {
+        if (!hasRevision)
+        {
+            BeginRevision(position);
+            hasRevision = true;
+        }
+    }
+
+    private void BeginRevision(in AppliedPosition position) =>
+        _changes.Begin(position.StateHash, position.Revision + 1, position.Term, position.Index, position.Time);
+
+    private void CompleteRevision(ref AppliedPosition position)
+    {
+        position = position with { Revision = position.Revision + 1, StateHash = _changes.Complete() };
+        _rows.AppendToChangeLog(position.Revision, _changes.Record);
+    }
+}

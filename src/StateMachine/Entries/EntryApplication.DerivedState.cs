@@ -1,0 +1,147 @@
+using System.Text;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.StateMachine;
+
+// EntryApplication applies log entries to the rows. This part keeps in memory what it derives from system tables, so
+// that a write need not read them. LoadDerivedState builds that state at the start, and each commit calls
+// UpdateDerivedState for every row that it writes. A row's Before is its metadata before the transaction, and its
+// Metadata that after it.
+internal sealed partial class EntryApplication
+{
+    // The key prefixes that can be written only with the fence of a lock.
+    private readonly Guards _guards = new();
+    private readonly Quotas _quotas = new();
+
+    // The tables that are shared with other sites.
+    private readonly SharedTables _shared = new();
+    private readonly List<LeaseEvent> _leaseEvents = [];
+
+    // Counts the changes to the layouts of placed tables.
+    private long _placementChanges;
+
+    /// <summary>
+    /// Counts the changes to the definitions and layouts of tables without a leader. The store watches it to tell when
+    /// cached definitions are outdated.
+    /// </summary>
+    public long LeaderlessChanges => _quotas.LeaderlessChanges + _placementChanges;
+
+    /// <summary>
+    /// Counts the writes and deletes of tokens, roles and issuers. The store watches it to tell when cached tokens are
+    /// outdated.
+    /// </summary>
+    public long TokenChanges { get; private set; }
+
+    /// <summary>Whether any table is written at one site alone.</summary>
+    public bool HasHomes => _shared.HasHomes;
+
+    /// <summary>The memory that the guards of all locks take, in bytes.</summary>
+    public long MemoryOfGuards => _guards.Memory;
+
+    /// <summary>How many conflicts the rows of shared tables have.</summary>
+    public ConflictCounts Conflicts => _shared.Conflicts;
+
+    /// <summary>The leases that the last entry created or ended, in order.</summary>
+    public IReadOnlyList<LeaseEvent> LeaseEvents => _leaseEvents;
+
+    private void LoadDerivedState(IRowChanges rows)
+    {
+        // Empty bounds scan a whole table.
+        using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
+        while (locks.Next())
+        {
+            _guards.Update(Encoding.UTF8.GetString(locks.Key), locks.Value);
+        }
+
+        using var tables = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Tables), [], [], descending: false);
+        while (tables.Next())
+        {
+            _quotas.Update(tables.Key, tables.Value);
+            _shared.OnTableChanged(tables.Key, tables.Value);
+        }
+
+        using var sites = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Sites), [], [], descending: false);
+        while (sites.Next())
+        {
+            _shared.OnSiteChanged(sites.Key, sites.Value);
+        }
+
+        using var conflicts = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Conflicts), [], [], descending: false);
+        while (conflicts.Next())
+        {
+            _shared.Conflicts.OnConflictRowChanged(conflicts.Key, change: 1);
+        }
+    }
+
+    /// <summary>Updates the in-memory state that is derived from system tables.</summary>
+    private void UpdateDerivedState(OverlayRow row)
+    {
+        if (!SystemTables.IsSystem(row.Id.Table))
+        {
+            return;
+        }
+
+        switch (Encoding.UTF8.GetString(row.Id.Table))
+        {
+            case SystemTables.Locks:
+                _guards.Update(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span);
+                break;
+            case SystemTables.Tables:
+                _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                break;
+            case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
+                TokenChanges++;
+                break;
+            case SystemTables.Placement:
+                _placementChanges++;
+                break;
+            case SystemTables.Sites:
+                _shared.OnSiteChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                break;
+            case SystemTables.Conflicts:
+                // The change is 1 for a new row, -1 for a removed one, and otherwise 0.
+                _shared.Conflicts.OnConflictRowChanged(
+                    row.Id.Key,
+                    change: (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0)
+                );
+                break;
+            case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
+                // The lease's row was created, removed, or both.
+                RecordLeaseEvents(row);
+                break;
+        }
+    }
+
+    /// <summary>
+    /// Reports a created or ended lease, for the leader's timers. An event names the lease by its id and the revision
+    /// that created it, because an id can be used again.
+    /// </summary>
+    private void RecordLeaseEvents(OverlayRow row)
+    {
+        var id = LeaseRecord.IdOf(row.Id.Key);
+        var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
+
+        // A lease with a shared id is known at other sites too. Its deadline is replicated, so the event has the time
+        // that is left until then.
+        if (lease is { SharedId: not 0 })
+        {
+            var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);
+            _leaseEvents.Add(new LeaseEvent(id, row.Metadata.Created, lease.TtlMs, leftMs));
+            return;
+        }
+
+        // A TTL of 0 reports the end of the lease that had this id before.
+        if (row.Before.Exists)
+        {
+            _leaseEvents.Add(new LeaseEvent(id, row.Before.Created, TtlMs: 0));
+        }
+
+        if (lease is not null)
+        {
+            _leaseEvents.Add(new LeaseEvent(id, row.Metadata.Created, lease.TtlMs));
+        }
+    }
+}
