@@ -9,9 +9,14 @@ namespace RaftCluster.Node.Core.Backups;
 internal sealed record ChainFile(BackupInput Input, BackupHeader Header);
 
 /// <summary>
-/// A full backup, and the increments and segments on top of it, in order. It streams each file once, and keeps no
-/// copy of it.
+/// The files of one restore or verification, in order: a full backup, and the increments and segments on top of it.
+/// <see cref="Assemble"/> unpacks the full backup into a folder, and replays the others onto it. Each file is streamed
+/// once, and no copy of it is kept.
 /// </summary>
+/// <remarks>
+/// Tables without a leader have no revisions. So a full backup and each increment have all their rows, which go into a
+/// separate file in that folder. A segment has only revisions.
+/// </remarks>
 /// <param name="inputs">The files. Each continues the one before it.</param>
 /// <param name="target">Where to stop.</param>
 internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarget target)
@@ -19,9 +24,12 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     /// <summary>How many files are opened early, so that a bucket's latency is not paid for each segment.</summary>
     private const int OpenedAhead = 8;
 
+    // The header of the last file that the user has named, even beyond the target; null for the files of an archive.
     private BackupHeader? _lastNamed;
     private BackupHeader? _lastRead;
     private ChainFile? _firstWithHistoryId;
+
+    // The file that is being read, and how many came before it. Another thread reads these for the progress.
     private volatile BackupReader? _reader;
     private volatile int _filesRead;
 
@@ -62,8 +70,11 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         foreach (var file in files)
         {
             var next = file.ReadHeader();
-            (string, BackupHeader)? before = headers.Count == 0 ? null : (files[headers.Count - 1].Name, headers[^1]);
-            if (FindOrderError(file.Name, next, before, headers.FirstOrDefault()) is { } error)
+            var error =
+                headers.Count == 0
+                    ? FindFirstFileError(file.Name, next)
+                    : FindOrderError(file.Name, next, (files[headers.Count - 1].Name, headers[^1]), headers[0]);
+            if (error is not null)
             {
                 throw new BackupException(error, ExitCode.Usage);
             }
@@ -138,21 +149,20 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         return RowStore.PositionOf(folder);
     }
 
+    /// <summary>Why a named file can't start a chain; null if it can.</summary>
+    private static string? FindFirstFileError(string file, BackupHeader header) =>
+        header.IsIncrement
+            ? $"{file} is an increment since revision {header.Since}: name the full backup it builds on first"
+            : null;
+
     /// <summary>Why a named file can't follow the one before it; null if it can.</summary>
     private static string? FindOrderError(
         string file,
         BackupHeader next,
-        (string File, BackupHeader Header)? before,
-        BackupHeader? first
+        (string File, BackupHeader Header) previous,
+        BackupHeader first
     )
     {
-        if (before is not { } previous || first is null)
-        {
-            return next.IsIncrement
-                ? $"{file} is an increment since revision {next.Since}: name the full backup it builds on first"
-                : null;
-        }
-
         if (!next.IsIncrement)
         {
             return $"{file} is a full backup, and only the first file may be one";
@@ -177,7 +187,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
                 + $"and {previous.File} before it at {previous.Header.Revision}: name them in their order";
         }
 
-        // Writes to tables without a leader create no revisions, so compare the times.
+        // Writes to tables without a leader make no log entries, so only the times order two such files.
         if (next.HasReplicas && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
         {
             return $"{file} has older rows of tables without a leader than {previous.File} before it: "
@@ -229,8 +239,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     }
 
     /// <summary>
-    /// Rejects a file of another cluster by its header. <see cref="Assemble"/> would also find it by its state hash,
-    /// but <see cref="CheckBytes"/> computes none.
+    /// Rejects a file whose history id differs from that of an earlier file. The id is random, and tells apart clusters
+    /// with the same cluster id. <see cref="Assemble"/> would also notice such a file by its state hash, but
+    /// <see cref="CheckBytes"/> computes none.
     /// </summary>
     private void CheckHistoryId(ChainFile file)
     {
@@ -248,6 +259,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
     }
 
+    /// <summary>Writes a full backup's files into the folder, syncs them, and checks their position.</summary>
     private void Unpack(string name, BackupReader reader, string folder)
     {
         var disk = LocalDisk.Instance;
@@ -255,7 +267,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         disk.CreateFolder(folder);
         using (reader)
         {
-            reader.ReadFiles(file => Open(folder, file, FileMode.CreateNew));
+            reader.ReadFiles(file => CreateFile(folder, file, FileMode.CreateNew));
         }
 
         foreach (var file in header.Files)
@@ -275,7 +287,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
     }
 
-    private Stream Open(string folder, BackupFile file, FileMode mode)
+    /// <summary>Creates a file in the folder. One whose rows are skipped is created too, but stays empty.</summary>
+    private Stream CreateFile(string folder, BackupFile file, FileMode mode)
     {
         var stream = new FileStream(Path.Combine(folder, file.Name), mode, FileAccess.Write);
         if (SkipsLeaderlessRows && file.Name == ReplicasFile.Name)
@@ -287,17 +300,19 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         return stream;
     }
 
+    /// <summary>Replays an increment or a segment onto the store.</summary>
     private void Apply(string name, BackupReader reader, string folder, HistoryReplay store)
     {
-        var copies = Path.Combine(folder, ReplicasFile.Name);
-        if (!reader.Header.IsSegment && target.Excludes(reader.Header) && File.Exists(copies))
+        var leaderlessRows = Path.Combine(folder, ReplicasFile.Name);
+        if (!reader.Header.IsSegment && target.Excludes(reader.Header) && File.Exists(leaderlessRows))
         {
-            // Keep the earlier rows too, because the increment lacks the tables that were dropped after the target.
-            File.Move(copies, Path.Combine(folder, ReplicasFile.Earlier));
+            // The restore stops inside this increment, which lacks the tables without a leader that were dropped after
+            // that point. So keep the rows from the backup before it too.
+            File.Move(leaderlessRows, Path.Combine(folder, ReplicasFile.Earlier));
         }
 
         // An increment has all rows of tables without a leader, so it overwrites the earlier file.
-        reader.OpenLeaderlessTarget = file => Open(folder, file, FileMode.Create);
+        reader.OpenLeaderlessTarget = file => CreateFile(folder, file, FileMode.Create);
         try
         {
             // A broken invariant means a malformed file here, not a bug, so it must not end the process.

@@ -24,6 +24,8 @@ internal static class BackupContent
     )
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
+
+        // The header may also list a file with the rows of tables without a leader, which is not in the checkpoint.
         foreach (var file in header.Files.Where(file => file.Name != ReplicasFile.Name))
         {
             await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token).ConfigureAwait(false);
@@ -54,71 +56,22 @@ internal static class BackupContent
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         var encoder = new IncrementEncoder();
-        var outcomesSince = 0L;
-        // 1. The transactions after the base revision, each with its changes.
-        using (var changes = view.Changes(new ChangePosition(Math.Max(1, header.Since!.Value))))
-        {
-            changes.ShowsRanges = true;
-            while (changes.NextTransaction())
-            {
-                if (changes.Revision <= header.Since)
-                {
-                    // This is the base revision. Every outcome that was stored after the base backup has this time or a
-                    // later one.
-                    outcomesSince = changes.Time;
-                    continue;
-                }
+        var baseTime = await WriteTransactionsAsync(writer, encoder, view, header.Since!.Value, token)
+            .ConfigureAwait(false);
 
-                encoder.Add(
-                    new RecordedTransaction(changes.Revision, changes.Term, changes.Index, changes.Time),
-                    changes.Count
-                );
-                while (changes.NextChange())
-                {
-                    if (changes.Kind == ChangeOperation.Clear)
-                    {
-                        encoder.Add(changes.Table, changes.Key, changes.End, changes.Size);
-                    }
-                    else
-                    {
-                        encoder.Add(changes.Kind, changes.Table, changes.Key, changes.ReadAfter());
-                    }
-
-                    await SendAsync(writer, encoder, token).ConfigureAwait(false);
-                }
-            }
-        }
-
-        // 2. The outcomes that were stored under idempotency keys since the base.
-        foreach (var outcome in view.OutcomesStoredSince(outcomesSince))
+        // The change log lacks the outcomes of idempotency keys, and the progress of subscriptions. Every outcome that
+        // the base backup lacks has the time of the base revision, or a later one.
+        foreach (var outcome in view.OutcomesStoredSince(baseTime))
         {
             encoder.Add(outcome);
-            await SendAsync(writer, encoder, token).ConfigureAwait(false);
+            await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
         }
 
-        // 3. The progress of every subscription, which is not in the change log.
-        foreach (var row in view.Range(SystemTables.Subscriptions, KeyRange.All, view.Position.Revision))
-        {
-            foreach (var part in ProgressRecord.Parts.ToArray())
-            {
-                if (view.ProgressOf(System.Text.Encoding.UTF8.GetString(row.Key.Span), part) is { } record)
-                {
-                    encoder.Add(row.Key.Span, part, record.ToArray());
-                    await SendAsync(writer, encoder, token).ConfigureAwait(false);
-                }
-            }
-        }
+        await WriteSubscriptionProgressAsync(writer, encoder, view, token).ConfigureAwait(false);
 
-        // 4. The oldest outcome that is still stored, so that a restore discards those before it.
-        StoredOutcomeRecord? first = null;
-        foreach (var outcome in view.OutcomesStoredSince(0))
-        {
-            first = outcome;
-            break;
-        }
-
-        encoder.End(first);
-        await SendAsync(writer, encoder, token).ConfigureAwait(false);
+        // The last record names the oldest outcome, so that a restore discards those before it.
+        encoder.End(OldestOutcome(view));
+        await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
         while (encoder.TryTakeLast(out var piece))
         {
             await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
@@ -132,7 +85,87 @@ internal static class BackupContent
         return await writer.EndAsync(token).ConfigureAwait(false);
     }
 
-    private static async ValueTask SendAsync(BackupWriter writer, IncrementEncoder encoder, CancellationToken token)
+    /// <summary>Writes the transactions after a base revision, each with its changes.</summary>
+    /// <returns>The time of the base revision; 0 if that revision is 0.</returns>
+    private static async Task<long> WriteTransactionsAsync(
+        BackupWriter writer,
+        IncrementEncoder encoder,
+        IRowReader view,
+        long since,
+        CancellationToken token
+    )
+    {
+        var baseTime = 0L;
+        using var changes = view.Changes(new ChangePosition(Math.Max(1, since)));
+
+        // A cleared range comes as one change, instead of a delete for each row.
+        changes.ShowsRanges = true;
+        while (changes.NextTransaction())
+        {
+            if (changes.Revision <= since)
+            {
+                baseTime = changes.Time;
+                continue;
+            }
+
+            encoder.Add(
+                new RecordedTransaction(changes.Revision, changes.Term, changes.Index, changes.Time),
+                changes.Count
+            );
+            while (changes.NextChange())
+            {
+                if (changes.Kind == ChangeOperation.Clear)
+                {
+                    encoder.Add(changes.Table, changes.Key, changes.End, changes.Size);
+                }
+                else
+                {
+                    encoder.Add(changes.Kind, changes.Table, changes.Key, changes.ReadAfter());
+                }
+
+                await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+            }
+        }
+
+        return baseTime;
+    }
+
+    private static async Task WriteSubscriptionProgressAsync(
+        BackupWriter writer,
+        IncrementEncoder encoder,
+        IRowReader view,
+        CancellationToken token
+    )
+    {
+        foreach (var row in view.Range(SystemTables.Subscriptions, KeyRange.All, view.Position.Revision))
+        {
+            foreach (var part in ProgressRecord.Parts.ToArray())
+            {
+                if (view.ProgressOf(System.Text.Encoding.UTF8.GetString(row.Key.Span), part) is { } record)
+                {
+                    encoder.Add(row.Key.Span, part, record.ToArray());
+                    await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+                }
+            }
+        }
+    }
+
+    private static StoredOutcomeRecord? OldestOutcome(IRowReader view)
+    {
+        foreach (var outcome in view.OutcomesStoredSince(0))
+        {
+            return outcome;
+        }
+
+        return null;
+    }
+
+    /// <summary>The encoder cuts its bytes into pieces of a fixed size. This writes those that are complete.</summary>
+    private static async ValueTask WriteFullPiecesAsync(
+        BackupWriter writer,
+        IncrementEncoder encoder,
+        CancellationToken token
+    )
     {
         while (encoder.TryTake(out var piece))
         {

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Core.Backups;
 /// backup = "RAFTBKUP", format:u32 (1 to 4), header length:u32, header (JSON), SHA-256 of everything before,
 ///          part × n, end
 /// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
-///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of what an increment holds
-///        | 3, length:u32, bytes, SHA-256 of the bytes                           a piece of the rows of tables without a leader
+///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of an increment's changes
+///        | 3, length:u32, bytes, SHA-256 of the bytes                           a piece of the leaderless tables' rows
 /// end    = 0, SHA-256 of everything before
 /// </code>
 /// Numbers are little-endian.
@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Core.Backups;
 internal static class BackupFormat
 {
     /// <summary>
-    /// The format of segments. Older versions reject it, and so don't restore its tables without a leader as empty.
+    /// The format of segments: increments that leave out the rows of tables without a leader. It has a number of its
+    /// own so that older releases reject it. They would restore those tables as empty.
     /// </summary>
     public const int OfSegments = 4;
 
@@ -29,12 +30,17 @@ internal static class BackupFormat
     public const int Plain = 1;
 
     public const int HashBytes = 32;
+
+    /// <summary>The length of what precedes the header: the magic word, the format and the header's length.</summary>
     public const int FixedBytes = 8 + 4 + 4;
+
+    /// <summary>The maximum length of the header, in bytes.</summary>
     public const int MaximumHeader = 64 << 20;
 
     /// <summary>The maximum length of a piece. The last piece of an increment is shorter.</summary>
     public const int PieceBytes = 1 << 20;
 
+    // The first byte of a part, or of the end, as in the layout above.
     public const byte End = 0;
     public const byte File = 1;
     public const byte Piece = 2;

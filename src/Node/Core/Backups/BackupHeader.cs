@@ -7,7 +7,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Backups;
 
-/// <summary>The JSON header of a backup file, specified in docs/internals/formats/backup.md.</summary>
+/// <summary>
+/// The JSON header of a backup file: what kind of backup it is, which cluster and node made it, and which position in
+/// the log it reaches. docs/internals/formats/backup.md specifies it.
+/// </summary>
 internal sealed record BackupHeader
 {
     /// <summary>A backup that needs no other.</summary>
@@ -18,7 +21,7 @@ internal sealed record BackupHeader
     /// </summary>
     public const string Increment = "increment";
 
-    /// <summary>An increment without the rows of tables without a leader.</summary>
+    /// <summary>A small, frequent increment that leaves out the rows of tables without a leader.</summary>
     public const string Segment = "segment";
 
     /// <summary>The oldest state version that a header records.</summary>
@@ -37,14 +40,15 @@ internal sealed record BackupHeader
     public required int Epoch { get; init; }
 
     /// <summary>
-    /// The history id, which tells apart clusters with the same id: 16 hexadecimal digits; null if it was not known.
+    /// The random id that tells apart clusters with the same cluster id, such as one that has started again on empty
+    /// disks: 16 hexadecimal digits; null if it was not known.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? HistoryId { get; init; }
 
     /// <summary>
-    /// Tells this backup apart from those of another history in its folder that have the same history id, or none; null
-    /// if there are no such files.
+    /// A name that keeps a restore from mixing this backup with those of another history in its folder, when the
+    /// history id can't, as after the disks were replaced by old copies. Null if the folder has no such files.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Branch { get; init; }
@@ -85,9 +89,9 @@ internal sealed record BackupHeader
     public int StateVersion { get; init; }
 
     /// <summary>
-    /// The name of <see cref="CurrentTerm"/> in a file with a <see cref="StateVersion"/>. This makes nodes of 0.2.0
-    /// reject the backup, because they require the old name. Clients of 0.2.0 don't read it, so they can still save the
-    /// backup.
+    /// Used only in the file: if there is a <see cref="StateVersion"/>, <see cref="CurrentTerm"/> is stored under this
+    /// name instead. Nodes of release 0.2.0 can't use such rows, and reject the backup because they require
+    /// <c>currentTerm</c>. Clients of 0.2.0 don't read that member, so they can still save the backup.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long NodeTerm { get; init; }
@@ -179,38 +183,47 @@ internal sealed record BackupHeader
         var header =
             JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
         header = header with { CurrentTerm = Math.Max(header.CurrentTerm, header.NodeTerm), NodeTerm = 0 };
-        return header switch
+        return header.FindError() is { } error ? throw new JsonException(error) : header;
+    }
+
+    /// <summary>Why this release can't use a header that it has read; null if it can.</summary>
+    private string? FindError()
+    {
+        if (StateVersion > EntryCodec.Format)
         {
-            { StateVersion: > EntryCodec.Format } => throw new JsonException(
-                $"rows of state version {header.StateVersion}; this version applies up to {EntryCodec.Format}"
-            ),
-            { Kind: not (Full or Increment or Segment) } => throw new JsonException(
-                $"a backup of kind '{header.Kind}'"
-            ),
-            { IsIncrement: true, Since: null } => throw new JsonException("an increment without 'since'"),
-            { IsIncrement: false, Files.IsDefaultOrEmpty: true } => throw new JsonException(
-                "a full backup without files"
-            ),
-            { Revision: < 0 }
-            or { Index: < 0 }
-            or { Term: < 0 }
-            or { Epoch: < 1 }
-            or { Members.IsDefaultOrEmpty: true } => throw new JsonException(
-                "a position, an epoch or members that no cluster has"
-            ),
-            _ when !UInt128.TryParse(
-                    header.StateHash,
-                    NumberStyles.AllowHexSpecifier,
-                    CultureInfo.InvariantCulture,
-                    out _
-                ) => throw new JsonException("a state hash that is none"),
-            { Files.IsDefault: false }
-                when header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsSafeFileName(file.Name))
-                    is { } invalid => throw new JsonException(
-                $"a file named '{invalid.Name}' of {invalid.Length} bytes"
-            ),
-            _ => header,
-        };
+            return $"rows of state version {StateVersion}; this version applies up to {EntryCodec.Format}";
+        }
+
+        if (Kind is not (Full or Increment or Segment))
+        {
+            return $"a backup of kind '{Kind}'";
+        }
+
+        if (IsIncrement && Since is null)
+        {
+            return "an increment without 'since'";
+        }
+
+        if (!IsIncrement && Files.IsDefaultOrEmpty)
+        {
+            return "a full backup without files";
+        }
+
+        if (Revision < 0 || Index < 0 || Term < 0 || Epoch < 1 || Members.IsDefaultOrEmpty)
+        {
+            return "a position, an epoch or members that no cluster has";
+        }
+
+        if (!UInt128.TryParse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _))
+        {
+            return "a state hash that is none";
+        }
+
+        // A restore creates these files, so a name must not lead out of its folder.
+        var invalid = Files.IsDefault
+            ? null
+            : Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsSafeFileName(file.Name));
+        return invalid is null ? null : $"a file named '{invalid.Name}' of {invalid.Length} bytes";
     }
 }
 

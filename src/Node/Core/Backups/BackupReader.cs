@@ -5,7 +5,15 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Core.Backups;
 
-/// <summary>Reads a backup sequentially, and verifies its checksums on the way.</summary>
+/// <summary>
+/// Reads a backup sequentially, and verifies its checksums on the way. Opening it reads the header. The caller then
+/// reads a full backup with <see cref="ReadFiles"/>, or an increment with <see cref="NextPiece"/>.
+/// </summary>
+/// <remarks>
+/// After the header come parts, each with a byte for its kind and a SHA-256: the files of a full backup, or the pieces
+/// of an increment. The rows of tables without a leader may follow, in pieces of their own kind, or as one file in the
+/// older format 2. The end has the SHA-256 of the whole backup.
+/// </remarks>
 internal sealed class BackupReader : IDisposable
 {
     /// <summary>Small enough to stay out of the large object heap, because each segment has a reader.</summary>
@@ -15,7 +23,11 @@ internal sealed class BackupReader : IDisposable
     private readonly string _name;
     private readonly IncrementalHash _totalHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _chunk = new byte[ChunkBytes];
-    private int _files;
+
+    // How many of the files that the header lists were read.
+    private int _filesRead;
+
+    // Receives the pieces with the rows of tables without a leader; null before the first.
     private Stream? _leaderlessTarget;
 
     private BackupReader(Stream source, string name)
@@ -70,7 +82,7 @@ internal sealed class BackupReader : IDisposable
                 continue;
             }
 
-            if (kind != BackupFormat.File || _files == Header.Files.Length)
+            if (kind != BackupFormat.File || _filesRead == Header.Files.Length)
             {
                 throw DamageError(Offset - 1, "an unexpected section starts here");
             }
@@ -78,9 +90,9 @@ internal sealed class BackupReader : IDisposable
             ReadFile(open);
         }
 
-        if (_files < Header.Files.Length)
+        if (_filesRead < Header.Files.Length)
         {
-            throw DamageError(Offset, $"it ends before {Header.Files[_files].Name}");
+            throw DamageError(Offset, $"it ends before {Header.Files[_filesRead].Name}");
         }
     }
 
@@ -103,7 +115,8 @@ internal sealed class BackupReader : IDisposable
             return null;
         }
 
-        if (kind == BackupFormat.File && Header.Format == BackupFormat.WithLeaderlessFile && _files == 0)
+        // An increment of format 2 has one file, with the rows of tables without a leader.
+        if (kind == BackupFormat.File && Header.Format == BackupFormat.WithLeaderlessFile && _filesRead == 0)
         {
             ReadFile(OpenLeaderlessTarget);
             return NextPiece();
@@ -117,6 +130,7 @@ internal sealed class BackupReader : IDisposable
         return ReadPiece(minLength: 1);
     }
 
+    /// <summary>Copies a piece with rows of tables without a leader. Only one format has such pieces.</summary>
     private void ReadLeaderlessPiece(Func<BackupFile, Stream> open)
     {
         if (Header.Format != BackupFormat.Version)
@@ -167,6 +181,8 @@ internal sealed class BackupReader : IDisposable
 
         _totalHash.AppendData(start);
         Offset = start.Length;
+
+        // After the magic word (8 bytes) come the format (4) and the header's length (4).
         var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(8));
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(12));
         if (format is < BackupFormat.Plain or > BackupFormat.OfSegments)
@@ -194,6 +210,7 @@ internal sealed class BackupReader : IDisposable
         }
     }
 
+    /// <summary>Reads the kind of the next part. At the end it verifies the whole backup, and returns null.</summary>
     private byte? NextPart()
     {
         Span<byte> kind = stackalloc byte[1];
@@ -214,10 +231,11 @@ internal sealed class BackupReader : IDisposable
         return null;
     }
 
+    /// <summary>Copies the next file, whose name and length must be those that the header lists.</summary>
     private void ReadFile(Func<BackupFile, Stream> open)
     {
         var at = Offset;
-        var file = Header.Files[_files];
+        var file = Header.Files[_filesRead];
         Span<byte> head = stackalloc byte[1 + file.Name.Length + sizeof(long)];
         Read(head, file.Name);
         if (
@@ -242,9 +260,10 @@ internal sealed class BackupReader : IDisposable
         }
 
         CheckHash(hash.GetHashAndReset(), at, file.Name);
-        _files++;
+        _filesRead++;
     }
 
+    /// <summary>Reads a stored SHA-256, and compares it with the computed one.</summary>
     private void CheckHash(ReadOnlySpan<byte> computed, long at, string what)
     {
         Span<byte> expected = stackalloc byte[BackupFormat.HashBytes];

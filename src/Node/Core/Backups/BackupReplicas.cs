@@ -2,10 +2,13 @@ namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>How a backup reads the rows of tables without a leader.</summary>
 /// <param name="IsLocal">Whether fewer replicas than a majority are enough.</param>
-/// <param name="AsFile">Whether to write them as a file, because the reader knows only format 2.</param>
+/// <param name="AsFile">Whether to write them as a file, for an older client that knows only backup format 2.</param>
 internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsFile = false);
 
-/// <summary>The part of a backup that has the rows of tables without a leader.</summary>
+/// <summary>
+/// The part of a backup that has the rows of tables without a leader. They are normally streamed in pieces, and the
+/// header lists their tables. The older format 2 has them as one more file, whose length the header must state.
+/// </summary>
 /// <param name="rows">The rows.</param>
 /// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
 internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file) : IDisposable

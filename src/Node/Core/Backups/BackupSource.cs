@@ -13,6 +13,12 @@ namespace RaftCluster.Node.Core.Backups;
 /// Prepares full and incremental backups of this node's rows, for requests and for the schedule, and limits how many
 /// run at once.
 /// </summary>
+/// <remarks>
+/// A full backup is made from a checkpoint of the rows, and an increment from the change log of a read view. A segment
+/// is an increment that leaves out the rows of tables without a leader. Preparing one fixes its content and its header,
+/// and the caller then writes it. Where the caller has first waited for a read index, <c>caughtUpAt</c> is when that
+/// wait started: the backup has every write that was acknowledged by then.
+/// </remarks>
 public sealed class BackupSource(
     NodeOptions options,
     History history,
@@ -41,18 +47,27 @@ public sealed class BackupSource(
     /// <summary>The leader's time in that entry.</summary>
     internal DateTimeOffset AppliedTime => UnixTime.FromMicroseconds(store.Applied.Time);
 
-    /// <summary>The history id; null while it may still change, as in a cluster that has just begun.</summary>
-    /// <remarks>It is remembered, so that a later change of members does not hide it.</remarks>
+    /// <summary>
+    /// The random id that tells this cluster apart from an earlier one with the same members. It is null while it may
+    /// still change: until a new cluster has committed a configuration with a state version above the first.
+    /// </summary>
+    /// <remarks>It is cached, because the configuration is uncommitted again during each change of members.</remarks>
     internal string? FinalHistoryId =>
         _finalHistoryId ??= consensus.Status
             is { StateVersion: > ConsensusOptions.FirstVersion, IsConfigurationCommitted: true }
             ? consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture)
             : null;
 
-    /// <summary>The <see cref="BackupHeader.Branch"/> of the backups from now on; null for none.</summary>
+    /// <summary>
+    /// A name for the headers of new backups, which tells them apart from another history's in the same folder; null if
+    /// none is needed.
+    /// </summary>
     internal string? Branch { get; set; }
 
-    /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
+    /// <summary>
+    /// Gathers the rows of tables without a leader; null where there can be none. Its first argument says whether fewer
+    /// replicas than a majority are enough.
+    /// </summary>
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
 
     /// <summary>The node and history that these backups belong to.</summary>
@@ -170,8 +185,9 @@ public sealed class BackupSource(
     ) => PrepareChanges(since, BackupHeader.Increment, at => TimeOf(at, caughtUpAt), leaderlessRows, out rejection);
 
     /// <summary>
-    /// The latest moment up to which a position has every acknowledged write: that of the read index, or of its last
-    /// entry if that is later. The entry has the leader's time, so the result is capped by this node's clock.
+    /// The time that a backup at a position gets: the latest moment up to which it has every acknowledged write. That
+    /// is <c>caughtUpAt</c>, or the time of its last entry if that is later. The entry has the leader's time, so the
+    /// result is capped by this node's clock.
     /// </summary>
     private DateTimeOffset TimeOf(AppliedPosition position, DateTimeOffset? caughtUpAt)
     {
@@ -180,6 +196,7 @@ public sealed class BackupSource(
         return latest < now ? latest : now;
     }
 
+    /// <summary>Why a view can't give an increment since a revision; null if it can.</summary>
     private static IncrementRejection? RejectionOf(long since, IRowReader view)
     {
         if (since > view.Position.Revision)
@@ -188,11 +205,13 @@ public sealed class BackupSource(
         }
 
         // There is no revision 0, so a history that begins with revision 1 is complete.
-        return since < view.OldestRevision && (since > 0 || view.OldestRevision > 1)
+        var hasWholeHistory = since <= 0 && view.OldestRevision <= 1;
+        return since < view.OldestRevision && !hasWholeHistory
             ? new IncrementRejection(view.Position.Revision, view.OldestRevision)
             : null;
     }
 
+    /// <summary>Prepares an increment or a segment. Returns null, and the reason, if that is not possible.</summary>
     private PreparedBackup? PrepareChanges(
         long since,
         string kind,
@@ -245,6 +264,7 @@ public sealed class BackupSource(
         return new BackupReplicas(rows, file);
     }
 
+    /// <summary>What a prepared backup holds until it is disposed.</summary>
     private sealed class BackupResources(IDisposable rows, BackupReplicas? leaderlessRows) : IDisposable
     {
         public void Dispose()
@@ -254,6 +274,7 @@ public sealed class BackupSource(
         }
     }
 
+    /// <summary>A header whose position is still 0. The caller fills that in with <c>At</c>.</summary>
     private BackupHeader Header(string kind, DateTimeOffset createdAt)
     {
         var status = consensus.Status;

@@ -5,7 +5,11 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Core.Backups;
 
-/// <summary>Writes a backup into a stream, part by part, at a bounded rate.</summary>
+/// <summary>
+/// Writes a backup into a stream, at a bounded rate: first the header, then the parts, and then the end. A part is a
+/// file of the store or a piece of streamed content. It starts with a byte for its kind, and ends with the SHA-256 of
+/// its content. The header and the end are each followed by the SHA-256 of everything so far.
+/// </summary>
 internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : IDisposable
 {
     /// <summary>
@@ -25,6 +29,8 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     {
         var json = header.ToJson();
         var bytes = new byte[BackupFormat.FixedBytes + json.Length];
+
+        // The magic word (8 bytes), the format (4) and the header's length (4) precede the header.
         BackupFormat.Magic.CopyTo(bytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), header.Format);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), json.Length);
@@ -37,6 +43,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <exception cref="IOException">It can't be read, or became shorter.</exception>
     public async ValueTask WriteFileAsync(BackupFile file, string path, CancellationToken token)
     {
+        // The kind (1 byte), the name's length (1), the name and the file's length (8) precede the content.
         var name = Encoding.ASCII.GetBytes(file.Name);
         var head = new byte[2 + name.Length + sizeof(long)];
         head[0] = BackupFormat.File;

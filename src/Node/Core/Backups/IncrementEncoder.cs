@@ -7,22 +7,26 @@ using RaftCluster.StateMachine.Replay;
 namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>
-/// Encodes the content of an incremental backup, and cuts it into pieces of a fixed size, regardless of records:
+/// Encodes the content of an incremental backup. The caller adds records, and takes the bytes out in pieces of a fixed
+/// size, which may end inside a record. Beside the transactions, an increment has what the change log lacks: the
+/// outcomes that are stored under idempotency keys, and the progress of subscriptions.
 /// <code>
-/// content     = (transaction | outcome | progress) × n, the first outcome that is still kept
+/// content     = (transaction | outcome | progress) × n, last
 /// transaction = 1, revision, term, index, time, changes:u32, change × changes
 /// change      = operation:u8, table length:u8, table, key length:u16, key, written (not of a delete)
-///             | 4, table length:u8, table, start length:u16, start, end length:u16, end, rows, bytes     all rows of a range were removed together
+///             | 4, table length:u8, table, start length:u16, start, end length:u16, end, rows, bytes   a cleared range
 /// written     = created, version, lease, content type length:u8, content type, value length:u32, value
 /// outcome     = 2, time, key length:u16, key, record length:u32, record
-/// progress    = 5, part:u8, name length:u16, name, record length:u32, record     behind all transactions
-/// first       = 3, time, key length:u16, key   or   4: none is kept any more
+/// progress    = 5, part:u8, name length:u16, name, record length:u32, record     after all transactions
+/// last        = 3, time, key length:u16, key                                     the oldest outcome that is stored
+///             | 4                                                                no outcome is stored
 /// </code>
 /// For a key of more than 65,534 bytes, the length is 65,535 and the real length:u32 follows.
 /// Numbers are little-endian, and signed 64-bit unless noted.
 /// </summary>
 internal sealed class IncrementEncoder
 {
+    // The first byte of each record, as in the layout above.
     public const byte Transaction = 1;
     public const byte Outcome = 2;
     public const byte FirstOutcome = 3;
@@ -30,6 +34,8 @@ internal sealed class IncrementEncoder
     public const byte Progress = 5;
 
     private readonly ArrayBufferWriter<byte> _buffer = new();
+
+    // How many bytes at the buffer's start were already taken as pieces.
     private int _taken;
 
     /// <summary>Takes the next full piece, if there is one; valid until something is added.</summary>
@@ -43,12 +49,12 @@ internal sealed class IncrementEncoder
     public void Add(in RecordedTransaction transaction, long changes)
     {
         DiscardTaken();
-        U8(Transaction);
-        I64(transaction.Revision);
-        I64(transaction.Term);
-        I64(transaction.Index);
-        I64(transaction.Time);
-        U32(changes);
+        WriteByte(Transaction);
+        WriteInt64(transaction.Revision);
+        WriteInt64(transaction.Term);
+        WriteInt64(transaction.Index);
+        WriteInt64(transaction.Time);
+        WriteUInt32(changes);
     }
 
     /// <summary>Adds a change of the transaction.</summary>
@@ -59,19 +65,19 @@ internal sealed class IncrementEncoder
     public void Add(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, Row? after)
     {
         DiscardTaken();
-        U8((byte)operation);
-        U8((byte)table.Length);
+        WriteByte((byte)operation);
+        WriteByte((byte)table.Length);
         _buffer.Write(table);
-        Key(key);
+        WriteKey(key);
         if (after is { } row)
         {
             var contentType = Encoding.UTF8.GetBytes(row.ContentType ?? "");
-            I64(row.Created);
-            I64(row.Version);
-            I64(row.Lease);
-            U8((byte)contentType.Length);
+            WriteInt64(row.Created);
+            WriteInt64(row.Version);
+            WriteInt64(row.Lease);
+            WriteByte((byte)contentType.Length);
             _buffer.Write(contentType);
-            U32(row.Value.Length);
+            WriteUInt32(row.Value.Length);
             _buffer.Write(row.Value.Span);
         }
     }
@@ -80,34 +86,34 @@ internal sealed class IncrementEncoder
     public void Add(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, TableSize size)
     {
         DiscardTaken();
-        U8((byte)ChangeOperation.Clear);
-        U8((byte)table.Length);
+        WriteByte((byte)ChangeOperation.Clear);
+        WriteByte((byte)table.Length);
         _buffer.Write(table);
-        Key(start);
-        Key(end);
-        I64(size.Rows);
-        I64(size.Bytes);
+        WriteKey(start);
+        WriteKey(end);
+        WriteInt64(size.Rows);
+        WriteInt64(size.Bytes);
     }
 
     /// <summary>Adds an outcome that is stored under an idempotency key.</summary>
     public void Add(in StoredOutcomeRecord outcome)
     {
         DiscardTaken();
-        U8(Outcome);
-        I64(outcome.Time);
-        Key(outcome.Key.Span);
-        U32(outcome.Record.Length);
+        WriteByte(Outcome);
+        WriteInt64(outcome.Time);
+        WriteKey(outcome.Key.Span);
+        WriteUInt32(outcome.Record.Length);
         _buffer.Write(outcome.Record.Span);
     }
 
-    /// <summary>Adds a record of a subscription.</summary>
+    /// <summary>Adds one part of a subscription's progress.</summary>
     public void Add(ReadOnlySpan<byte> name, ProgressPart part, ReadOnlySpan<byte> record)
     {
         DiscardTaken();
-        U8(Progress);
-        U8((byte)part);
-        Key(name);
-        U32(record.Length);
+        WriteByte(Progress);
+        WriteByte((byte)part);
+        WriteKey(name);
+        WriteUInt32(record.Length);
         _buffer.Write(record);
     }
 
@@ -115,11 +121,11 @@ internal sealed class IncrementEncoder
     public void End(StoredOutcomeRecord? first)
     {
         DiscardTaken();
-        U8(first is null ? NoOutcome : FirstOutcome);
+        WriteByte(first is null ? NoOutcome : FirstOutcome);
         if (first is { } oldest)
         {
-            I64(oldest.Time);
-            Key(oldest.Key.Span);
+            WriteInt64(oldest.Time);
+            WriteKey(oldest.Key.Span);
         }
     }
 
@@ -150,7 +156,7 @@ internal sealed class IncrementEncoder
         _taken = 0;
     }
 
-    private void Key(ReadOnlySpan<byte> key)
+    private void WriteKey(ReadOnlySpan<byte> key)
     {
         BinaryPrimitives.WriteUInt16LittleEndian(
             _buffer.GetSpan(sizeof(ushort)),
@@ -159,25 +165,25 @@ internal sealed class IncrementEncoder
         _buffer.Advance(sizeof(ushort));
         if (key.Length >= ushort.MaxValue)
         {
-            U32(key.Length);
+            WriteUInt32(key.Length);
         }
 
         _buffer.Write(key);
     }
 
-    private void U8(byte value)
+    private void WriteByte(byte value)
     {
         _buffer.GetSpan(1)[0] = value;
         _buffer.Advance(1);
     }
 
-    private void U32(long value)
+    private void WriteUInt32(long value)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer.GetSpan(sizeof(uint)), checked((uint)value));
         _buffer.Advance(sizeof(uint));
     }
 
-    private void I64(long value)
+    private void WriteInt64(long value)
     {
         BinaryPrimitives.WriteInt64LittleEndian(_buffer.GetSpan(sizeof(long)), value);
         _buffer.Advance(sizeof(long));

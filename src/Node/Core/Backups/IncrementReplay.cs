@@ -6,19 +6,23 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>
-/// Reads what <see cref="IncrementEncoder"/> wrote, and applies it to a store, or only checks that it is complete.
+/// Applies an incremental backup to a store during a restore, or only checks that it is complete. Its records are
+/// transactions, the outcomes of idempotency keys, and the progress of subscriptions (see
+/// <see cref="IncrementEncoder"/>).
 /// </summary>
 /// <remarks>
-/// The only proof that an increment continues a store is the state hash at its end, which covers every earlier
-/// revision. So the transactions after <paramref name="upTo"/> are replayed too, into a scratch copy of the store.
+/// A restore may stop inside the increment, as at revision 120 of one that goes from 100 to 150. But the only proof
+/// that the increment continues this store is the state hash at 150. So 121 to 150 are replayed too, into a scratch
+/// copy of the store, which is then discarded.
 /// </remarks>
 /// <param name="source">The increment or segment, of which only the header has been read.</param>
 /// <param name="target">The store; null to apply nothing.</param>
 /// <param name="upTo">The last revision or time that the store gets.</param>
 internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target, RestoreTarget upTo = default)
 {
+    // The content comes in pieces, and a record may continue in the next one.
     private byte[] _piece = [];
-    private int _at;
+    private int _offsetInPiece;
 
     /// <summary>
     /// Whether the store already has later log entries than the increment. Some entries make no revision, so another
@@ -27,12 +31,12 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private bool IsOlderThanStore => source.Header.Index < target?.Position.Index;
 
     /// <summary>
-    /// Whether the increment goes beyond the target. It may do so without a further revision, because settling a
-    /// subscription's events makes none.
+    /// Whether the increment goes beyond the point at which the restore stops. It may do so without a further revision,
+    /// because an entry with a subscription's progress makes none.
     /// </summary>
-    private bool EndsAfterTarget => upTo.Excludes(source.Header);
+    private bool EndsAfterStop => upTo.Excludes(source.Header);
 
-    /// <summary>Reads the whole increment, and applies it up to the target revision or time.</summary>
+    /// <summary>Reads the whole increment, and applies it up to where the restore stops.</summary>
     /// <exception cref="BackupException">The increment is damaged.</exception>
     /// <exception cref="HistoryMismatchException">It does not continue the store's history.</exception>
     /// <exception cref="StorageException">The disk failed.</exception>
@@ -46,7 +50,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         {
             while (true)
             {
-                switch (Byte())
+                switch (ReadByte())
                 {
                     case IncrementEncoder.Transaction:
                         var transaction = ReadTransactionHead(expectedRevision: ++reached);
@@ -60,18 +64,19 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                         ReadChanges(transaction, reached > store?.Position.Revision ? store : null);
                         break;
                     case IncrementEncoder.Outcome:
-                        var outcome = new StoredOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
-                        target?.StoreOutcome(outcome);
+                        ReplayOutcome();
                         break;
                     case IncrementEncoder.Progress:
-                        var part = (ProgressPart)Byte();
-                        var name = Key();
-                        var record = Bytes(UInt32());
-                        var isAtEnd = !EndsAfterTarget && !IsOlderThanStore;
-                        target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd);
+                        ReplayProgress();
                         break;
+
+                    // The last record names the oldest outcome that the node still had, or says that it had none.
                     case IncrementEncoder.FirstOutcome:
-                        End(reached, scratchCopy, firstOutcome: new StoredOutcomeRecord(Int64(), Key(), default));
+                        End(
+                            reached,
+                            scratchCopy,
+                            firstOutcome: new StoredOutcomeRecord(ReadInt64(), ReadKey(), default)
+                        );
                         return;
                     case IncrementEncoder.NoOutcome:
                         End(reached, scratchCopy, firstOutcome: null);
@@ -87,6 +92,23 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         }
     }
 
+    private void ReplayOutcome()
+    {
+        var outcome = new StoredOutcomeRecord(ReadInt64(), ReadKey(), ReadBytes(ReadUInt32()));
+        target?.StoreOutcome(outcome);
+    }
+
+    private void ReplayProgress()
+    {
+        var part = (ProgressPart)ReadByte();
+        var name = ReadKey();
+        var record = ReadBytes(ReadUInt32());
+
+        // The progress is that of the increment's end, so the store must know whether it ends up at that position.
+        var isAtEnd = !EndsAfterStop && !IsOlderThanStore;
+        target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd);
+    }
+
     /// <summary>Checks that the increment ends where its header says, and finishes the replay.</summary>
     /// <param name="reached">The revision of the last transaction that was read.</param>
     /// <param name="scratchCopy">Has the transactions that the store did not get; null if it got all.</param>
@@ -94,7 +116,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private void End(long reached, HistoryReplay? scratchCopy, StoredOutcomeRecord? firstOutcome)
     {
         var header = source.Header;
-        if (reached != header.Revision || _at < _piece.Length || source.NextPiece() is not null)
+        if (reached != header.Revision || _offsetInPiece < _piece.Length || source.NextPiece() is not null)
         {
             throw Malformed($"it ends at revision {reached}, and should at {header.Revision} and with its last byte");
         }
@@ -104,8 +126,9 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             return;
         }
 
-        if (scratchCopy is not null || EndsAfterTarget)
+        if (scratchCopy is not null || EndsAfterStop)
         {
+            // The store stops before the increment's end, and stays at its own position.
             RequireStateHash((scratchCopy ?? target).Position);
             target.Stop();
             return;
@@ -119,6 +142,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             return;
         }
 
+        // The usual case: the store drops the outcomes that the node had dropped, and takes the header's position.
         target.ForgetBefore(firstOutcome);
         target.End(header.Position, header.OldestRevision);
     }
@@ -137,7 +161,8 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
 
     private RecordedTransaction ReadTransactionHead(long expectedRevision)
     {
-        var transaction = new RecordedTransaction(Int64(), Int64(), Int64(), Int64());
+        // The revision, the term, the index and the time.
+        var transaction = new RecordedTransaction(ReadInt64(), ReadInt64(), ReadInt64(), ReadInt64());
         return transaction.Revision == expectedRevision
             ? transaction
             : throw Malformed($"revision {transaction.Revision} where {expectedRevision} should stand");
@@ -147,25 +172,25 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private void ReadChanges(in RecordedTransaction transaction, HistoryReplay? store)
     {
         store?.Begin(transaction);
-        for (var remaining = UInt32(); remaining > 0; remaining--)
+        for (var remaining = ReadUInt32(); remaining > 0; remaining--)
         {
-            var operation = (ChangeOperation)Byte();
-            var table = Bytes(Byte());
-            var key = Key();
+            var operation = (ChangeOperation)ReadByte();
+            var table = ReadBytes(ReadByte());
+            var key = ReadKey();
             switch (operation)
             {
                 case ChangeOperation.Insert or ChangeOperation.Update:
-                    var version = new RecordedVersion(Int64(), Int64(), Int64());
-                    var contentType = Bytes(Byte());
-                    var value = Bytes(UInt32());
+                    var version = new RecordedVersion(ReadInt64(), ReadInt64(), ReadInt64());
+                    var contentType = ReadBytes(ReadByte());
+                    var value = ReadBytes(ReadUInt32());
                     store?.Write(operation, table, key, version, contentType, value);
                     break;
                 case ChangeOperation.Delete:
                     store?.Remove(table, key);
                     break;
                 case ChangeOperation.Clear:
-                    var end = Key();
-                    var size = new TableSize(Int64(), Int64());
+                    var end = ReadKey();
+                    var size = new TableSize(ReadInt64(), ReadInt64());
                     store?.Clear(table, new KeyRange(key, end), size);
                     break;
                 default:
@@ -179,38 +204,38 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private BackupException Malformed(string what) =>
         source.DamageError(source.Offset, $"before it an increment holds {what}");
 
-    private byte Byte()
+    private byte ReadByte()
     {
         Span<byte> bytes = stackalloc byte[1];
         Fill(bytes);
         return bytes[0];
     }
 
-    private byte[] Key()
+    private byte[] ReadKey()
     {
         Span<byte> length = stackalloc byte[sizeof(ushort)];
         Fill(length);
         var shortLength = BinaryPrimitives.ReadUInt16LittleEndian(length);
 
         // The largest value says that the real length follows in 32 bits.
-        return Bytes(shortLength < ushort.MaxValue ? shortLength : UInt32());
+        return ReadBytes(shortLength < ushort.MaxValue ? shortLength : ReadUInt32());
     }
 
-    private long UInt32()
+    private long ReadUInt32()
     {
         Span<byte> bytes = stackalloc byte[sizeof(uint)];
         Fill(bytes);
         return BinaryPrimitives.ReadUInt32LittleEndian(bytes);
     }
 
-    private long Int64()
+    private long ReadInt64()
     {
         Span<byte> bytes = stackalloc byte[sizeof(long)];
         Fill(bytes);
         return BinaryPrimitives.ReadInt64LittleEndian(bytes);
     }
 
-    private byte[] Bytes(long count)
+    private byte[] ReadBytes(long count)
     {
         // No value is that large, and such an array might not fit into memory.
         if (count > int.MaxValue / 2)
@@ -227,15 +252,15 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     {
         while (!bytes.IsEmpty)
         {
-            if (_at == _piece.Length)
+            if (_offsetInPiece == _piece.Length)
             {
                 _piece = source.NextPiece() ?? throw Malformed("less than it says");
-                _at = 0;
+                _offsetInPiece = 0;
             }
 
-            var part = Math.Min(bytes.Length, _piece.Length - _at);
-            _piece.AsSpan(_at, part).CopyTo(bytes);
-            _at += part;
+            var part = Math.Min(bytes.Length, _piece.Length - _offsetInPiece);
+            _piece.AsSpan(_offsetInPiece, part).CopyTo(bytes);
+            _offsetInPiece += part;
             bytes = bytes[part..];
         }
     }

@@ -24,6 +24,11 @@ internal enum FeedStep
 /// <see cref="ChangeHub"/> and is live: the hub marks the revisions that concern this reader, and it reads only those.
 /// When it falls behind, it returns to scanning.
 /// </summary>
+/// <remarks>
+/// For example, a reader starts at revision 5, and the log ends at 9. It scans 5 to 9, and joins the hub. By then the
+/// hub has passed 11, so the reader scans 10 and 11 too. From 12 on it is live. <c>_subscriber</c> is its registration,
+/// in which the hub leaves the marks. Only a few marks are listed one by one. Beyond that, just the first is known.
+/// </remarks>
 internal sealed class ChangeCursor : IDisposable
 {
     /// <summary>How much of the change log one slice scans, counted by the two costs below.</summary>
@@ -44,7 +49,11 @@ internal sealed class ChangeCursor : IDisposable
 
     // Whether it is subscribed to the hub. It becomes live only when it has scanned up to the hub's first revision.
     private bool _hasJoined;
+
+    // Whether it has ever joined the hub, and so may read history that was compacted a moment ago.
     private bool _hasBeenLive;
+
+    // Whether the last slice took marks from the hub, and ended before it had yielded all of them.
     private bool _hasUnreadMarks;
 
     // Whether the last slice ended with AtEnd, and no new one has started.
@@ -53,7 +62,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <param name="hub">The node's changes.</param>
     /// <param name="filter">Which changes.</param>
     /// <param name="next">The first revision, which may be in the future.</param>
-    /// <param name="takesEvents">Whether its receiver is an <see cref="IEventReceiver"/>.</param>
+    /// <param name="takesEvents">Whether its receiver takes the events that the hub renders for all readers.</param>
     /// <param name="wake">Called when there may be more, instead of completing <see cref="WaitAsync"/>.</param>
     public ChangeCursor(ChangeHub hub, ChangeFilter filter, long next, bool takesEvents = false, Action? wake = null)
     {
@@ -95,10 +104,17 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Whether it has yielded all up to a revision that the hub has reached. Safe from any thread.</summary>
     public bool HasPassed(long reached)
     {
-        // Read the marks before the flag, because a slice clears the flag before it takes the marks. A cursor at the
-        // end is not woken for irrelevant revisions, so Next may be old: it has passed all that the hub has not marked.
-        var first = _subscriber.First;
-        return _isAtEnd ? (first == 0 || first > reached) && !_subscriber.IsReset : Next > reached;
+        // Read the marks before _isAtEnd, because a slice clears that flag before it takes the marks.
+        var firstMarked = _subscriber.First;
+        if (!_isAtEnd)
+        {
+            return Next > reached;
+        }
+
+        // A cursor at the end is not woken for irrelevant revisions, so Next may be old. It has passed all that the hub
+        // has not marked, unless the hub has dropped it.
+        var hasNoMarkUpToReached = firstMarked == 0 || firstMarked > reached;
+        return hasNoMarkUpToReached && !_subscriber.IsReset;
     }
 
     /// <summary>Yields a slice.</summary>
@@ -181,6 +197,7 @@ internal sealed class ChangeCursor : IDisposable
         return IsLive ? ReadMarked(receiver) : FeedStep.More;
     }
 
+    /// <summary>Yields a slice of a live reader: the marked revisions, as far as the hub has reached.</summary>
     private FeedStep ReadMarked(IChangeReceiver receiver)
     {
         // Read this first: every relevant revision up to it is already marked.
@@ -192,7 +209,9 @@ internal sealed class ChangeCursor : IDisposable
             return FeedStep.More;
         }
 
+        // The first revision to read; 0 if nothing is marked.
         var first = _subscriber.TakeMarks(reached, _marked);
+
         // The last slice took marks that it did not finish. Which ones is not recorded, so read every revision from
         // there on.
         if (_hasUnreadMarks)
@@ -353,6 +372,7 @@ internal sealed class ChangeCursor : IDisposable
         return Next > last;
     }
 
+    /// <summary>Yields the changes of the iterator's current transaction that pass the filter.</summary>
     /// <returns>
     /// Whether the transaction was yielded completely. Otherwise the position to resume from is saved.
     /// </returns>

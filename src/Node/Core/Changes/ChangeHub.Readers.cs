@@ -3,7 +3,10 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>Counts the readers of the change feed, for their limit and for the metrics.</summary>
+/// <summary>
+/// The hub passes the node's applied changes on to the readers of the change feed. This part only counts those readers:
+/// for the limit on their number (<c>Limits.Readers</c>), and for the metrics.
+/// </summary>
 internal sealed partial class ChangeHub
 {
     // Used as a set: the values mean nothing.

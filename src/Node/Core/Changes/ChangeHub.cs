@@ -12,6 +12,11 @@ namespace RaftCluster.Node.Core.Changes;
 /// any of them needs it, caches it for a while, and wakes only those readers. It runs as its own task, so the apply
 /// loop knows nothing of it.
 /// </summary>
+/// <remarks>
+/// Each round waits for a new revision, reads batches of transactions, and then wakes their readers. After each batch
+/// it publishes <see cref="Reached"/>, up to which a reader may rely on its marks. For example, a reader wants table A,
+/// and only revision 7 of 5 to 9 writes it. The reader gets the mark 7, reads that revision, and continues at 10.
+/// </remarks>
 internal sealed partial class ChangeHub : IAsyncDisposable
 {
     /// <summary>The maximum number of transactions that are read from one view.</summary>
@@ -32,7 +37,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly Task _running;
 
     // Completes when a reader joins the idle hub.
-    private TaskCompletionSource _joined = New();
+    private TaskCompletionSource _joined = NewSignal();
 
     // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
     private bool _isIdle;
@@ -184,7 +189,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private async Task RunAsync()
     {
@@ -204,7 +209,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                     hasMore = ReadBatch();
                 }
 
-                WakeTouched();
+                WakeMarkedReaders();
 
                 // On a busy node, pause in proportion to this round's duration, so that changes accumulate and writers
                 // get the processors. Do not pause while there is more to read, which would delay the readers.
@@ -241,7 +246,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             }
 
             _isIdle = true;
-            _joined = New();
+            _joined = NewSignal();
             return _joined.Task;
         }
     }
@@ -253,20 +258,20 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         bool hasMore;
         using (var view = Dropped.Read(_lastMarked + 1))
         {
-            // If the hub had to restart at a later revision, the caller reads again from there.
-            if (!CheckContinuity(view))
+            // After a gap the hub has restarted at a later revision, and the caller reads again from there.
+            if (ResetReadersAfterGap(view))
             {
                 return true;
             }
 
-            hasMore = Read(view);
+            hasMore = MarkAndRender(view);
         }
 
         Volatile.Write(ref _reached, _lastMarked);
         return hasMore;
     }
 
-    private void WakeTouched()
+    private void WakeMarkedReaders()
     {
         foreach (var reader in _toWake)
         {
@@ -278,14 +283,14 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether the view has the next revision. After a snapshot is installed, it may not. All readers are then reset,
-    /// and each finds out what it has missed.
+    /// If the view lacks the next revision, as after a snapshot was installed, this drops all readers and restarts at
+    /// the view's oldest revision. Each reader then finds out what it has missed. Returns whether there was such a gap.
     /// </summary>
-    private bool CheckContinuity(IRowReader view)
+    private bool ResetReadersAfterGap(IRowReader view)
     {
         if (_lastMarked + 1 >= view.OldestRevision)
         {
-            return true;
+            return false;
         }
 
         Subscriber[] all;
@@ -307,12 +312,12 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             reader.Wake();
         }
 
-        return false;
+        return true;
     }
 
     /// <summary>Marks the readers of one batch of transactions, and caches the events that they need.</summary>
     /// <returns>True if the batch is full, so that there may be more; false at the end of the change log.</returns>
-    private bool Read(IRowReader view)
+    private bool MarkAndRender(IRowReader view)
     {
         using var iterator = view.Changes(new ChangePosition(_lastMarked + 1));
         var bytes = 0L;
@@ -397,6 +402,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         _found.RemoveRange(count, _found.Count - count);
     }
 
+    /// <summary>Continues after a revision, with an empty cache of events.</summary>
     private void Restart(long reached)
     {
         _lastMarked = reached;

@@ -1,5 +1,10 @@
 namespace RaftCluster.Node.Core.Leases;
 
+/// <content>
+/// The lease service tracks, on the leader, when each lease expires. This part reads a lease's remaining time cheaply.
+/// <c>_tenure</c> has the leases of the current term as leader, and is null on other nodes. <c>Now</c> is the monotonic
+/// clock on which their ends are measured.
+/// </content>
 public sealed partial class LeaseService
 {
     /// <summary>
@@ -16,6 +21,7 @@ public sealed partial class LeaseService
                 return null;
             }
 
+            // A lease is ending if it has expired, and its removal is proposed but not applied yet.
             return lease.IsEnding || lease.Ends < now ? TimeSpan.Zero : lease.Ends - now;
         }
     }

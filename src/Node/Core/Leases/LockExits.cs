@@ -85,7 +85,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
                 // The batch uses the last leaver's cancellation token. All arrived at about the same time, so their
                 // time limits are about the same.
                 await BackgroundTasks
-                    .RunJobAsync("lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation))
+                    .RunJobAsync("lock exit", () => RemoveBatchAsync(name, leavers, leavers[^1].Cancellation))
                     .ConfigureAwait(false);
             }
             finally
@@ -130,7 +130,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     /// Removes one batch. Ending its leases together is cheap, but safe only if the lock's row is unchanged: a waiter
     /// that has just been granted the lock would lose it. The fallback decides each waiter when the entry is applied.
     /// </summary>
-    private async Task LeaveAsync(string name, Leaver[] leavers, CancellationToken cancellation)
+    private async Task RemoveBatchAsync(string name, Leaver[] leavers, CancellationToken cancellation)
     {
         for (var tries = 0; tries < MaxTries; tries++)
         {
@@ -150,18 +150,17 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
             for (var at = 0; at < chunk.Length; at++)
             {
-                chunk[at]
-                    .TrySetResult(
-                        // LockHeld means that this waiter had become the holder before the entry was applied.
-                        done.Results[at]
-                            is OperationResult.LockHeld held
-                            ? new LockExit.Holds(
-                                new LockHolder(chunk[at].Owner, held.Lease, held.SinceMicros),
-                                held.Fence,
-                                done.Revision
-                            )
-                            : new LockExit.Left(done.Revision)
-                    );
+                var leaver = chunk[at];
+
+                // LockHeld means that this waiter had become the holder before the entry was applied.
+                LockExit exit = done.Results[at] is OperationResult.LockHeld held
+                    ? new LockExit.Holds(
+                        new LockHolder(leaver.Owner, held.Lease, held.SinceMicros),
+                        held.Fence,
+                        done.Revision
+                    )
+                    : new LockExit.Left(done.Revision);
+                leaver.TrySetResult(exit);
             }
         }
     }
@@ -227,6 +226,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             ? done
             : null;
 
+    /// <summary>A waiter that wants to leave. Its task completes with the outcome.</summary>
     private sealed class Leaver(string owner, CancellationToken cancellation)
         : TaskCompletionSource<LockExit>(TaskCreationOptions.RunContinuationsAsynchronously)
     {

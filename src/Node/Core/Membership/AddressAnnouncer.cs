@@ -52,10 +52,10 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
             string? lastReason = null;
             for (var pause = _firstPause; HasNewAddresses(options, consensus); pause = Backoff.Next(pause, _maxPause))
             {
-                var known = consensus
+                var otherMembers = consensus
                     .Status.Members.Select(member => member.Member)
                     .Where(member => member.Id != options.Node);
-                foreach (var apiUrl in known.Select(member => member.Url).Append(options.Http))
+                foreach (var apiUrl in otherMembers.Select(member => member.Url).Append(options.Http))
                 {
                     var reply = await client.MoveAsync(apiUrl, options, _stopping.Token);
                     if (reply is MembersReply.Done)
@@ -85,10 +85,12 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         }
     }
 
-    private static bool HasNewAddresses(NodeOptions options, IClusterStatus consensus) =>
-        consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node)
-            is { } known
-        && known != options.Self;
+    /// <summary>Whether the membership lists this node with other addresses than its options have.</summary>
+    private static bool HasNewAddresses(NodeOptions options, IClusterStatus consensus)
+    {
+        var members = consensus.Status.Members.Select(member => member.Member);
+        return members.FirstOrDefault(member => member.Id == options.Node) is { } listed && listed != options.Self;
+    }
 
     [LoggerMessage(12, LogLevel.Information, "the members know node {Node} at {Url} and {Peer} now")]
     private static partial void LogMoved(ILogger log, string node, string url, string peer);

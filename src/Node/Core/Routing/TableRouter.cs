@@ -46,14 +46,21 @@ internal sealed class TableRouter(IStateMachine store)
 
     /// <summary>
     /// Whether this node has applied the drop of a table without a leader: it has applied the table's creation, and the
-    /// table is not there. A cache of version 0 has not read any definitions, so the rows are checked then.
+    /// table is not there.
     /// </summary>
     /// <param name="created">The revision that created the table.</param>
-    public bool IsGone(long created) =>
-        Newest() is var cache
-        && created <= cache.Revision
-        && !cache.ByRevision.ContainsKey(created)
-        && (cache.Version > 0 || !IsDefined(created));
+    public bool IsGone(long created)
+    {
+        var cache = Newest();
+        if (created > cache.Revision || cache.ByRevision.ContainsKey(created))
+        {
+            return false;
+        }
+
+        // Version 0 means that the store has reported no table without a leader yet. The cache has then read no
+        // definitions, so only the rows can tell.
+        return cache.Version > 0 || !IsDefined(created);
+    }
 
     /// <summary>Whether this node or another one has applied the drop of the table that a revision created.</summary>
     public bool IsDropped(long created) => _droppedElsewhere.Contains(created) || IsGone(created);

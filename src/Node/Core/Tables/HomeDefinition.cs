@@ -23,6 +23,11 @@ internal sealed record TableHome(string Prefix, string Site, long Turn, string? 
 /// </code>
 /// In storage and between sites, each prefix has an object: <c>{"site":"us","turn":2,"from":"eu"}</c>.
 /// </summary>
+/// <remarks>
+/// A home moves in two steps. To hand "eu/" from eu to us, an operator changes the definition at eu, which stops
+/// writing those rows, and raises the turn (<see cref="Decide"/>). Site us adopts that from eu's next report, which
+/// follows all of eu's writes (<see cref="Merge"/>). So the two never write the same row at once.
+/// </remarks>
 internal static class HomeDefinition
 {
     private const int MaxHomes = 1000;
@@ -160,23 +165,9 @@ internal static class HomeDefinition
             // table had no homes before, that is this site.
             var currentSite = oldHomes.IsEmpty ? localSite : SiteOf(oldHomes, Encoding.UTF8.GetBytes(home.Prefix));
 
-            // IsHeld blocks this site's writes, as after a restore, until it has caught up with the other sites. They
-            // may have writes of its rows that it has lost, so it can't hand over all of them yet.
-            if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
+            if (!isForced && CheckHandOver(before, home.Prefix, currentSite, localSite) is { } error)
             {
-                return new ValidationError(
-                    JsonPaths.Member("home", home.Prefix),
-                    "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce
-                );
-            }
-
-            if (currentSite != localSite && !isForced)
-            {
-                return new ValidationError(
-                    JsonPaths.Member("home", home.Prefix),
-                    $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
-                        + $"for good, {AddForce}"
-                );
+                return error;
             }
 
             // The higher turn makes the other sites adopt the move. In a hand-over the new home also learns whose
@@ -187,6 +178,36 @@ internal static class HomeDefinition
         }
 
         homes = decided.ToImmutable();
+        return null;
+    }
+
+    /// <summary>Why this site can't give away the keys that <c>currentSite</c> writes now; null if it can.</summary>
+    private static ValidationError? CheckHandOver(
+        TableDefinition? before,
+        string prefix,
+        string? currentSite,
+        string? localSite
+    )
+    {
+        if (currentSite != localSite)
+        {
+            return new ValidationError(
+                JsonPaths.Member("home", prefix),
+                $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
+                    + $"for good, {AddForce}"
+            );
+        }
+
+        // IsHeld blocks this site's writes, as after a restore, until it has caught up with the other sites. They may
+        // have writes of its rows that it has lost, so it can't hand over all of them yet.
+        if (before is { Sharing.IsHeld: true })
+        {
+            return new ValidationError(
+                JsonPaths.Member("home", prefix),
+                "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce
+            );
+        }
+
         return null;
     }
 

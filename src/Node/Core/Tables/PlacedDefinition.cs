@@ -75,21 +75,35 @@ internal static class PlacedDefinition
             return error;
         }
 
-        // A placed table keeps its partitions, and also its n if the request omits it. Other tables store no n.
-        var partitions = before?.Partitions ?? (requested.Partitions > 0 ? requested.Partitions : DefaultPartitions);
-        requested = isPlaced
-            ? requested with
+        if (isPlaced)
+        {
+            // A placed table keeps its partitions, and also its n if the request omits it.
+            var requestedPartitions = requested.Partitions > 0 ? requested.Partitions : DefaultPartitions;
+            requested = requested with
             {
                 N = requested.N ?? before!.N,
-                Partitions = partitions,
-            }
-            : requested with
-            {
-                N = null,
+                Partitions = before?.Partitions ?? requestedPartitions,
             };
+        }
+        else
+        {
+            requested = requested with { N = null };
+        }
 
-        // A quorum can't exceed the replicas. But a table on all voters may keep an unchanged one from before the
-        // cluster shrank, as w = 4 after going from five voters to three.
+        return CheckQuorums(before, cluster, requested, isPlaced);
+    }
+
+    /// <summary>
+    /// Rejects a quorum that exceeds the replicas. But a table on all voters may keep an unchanged one from before the
+    /// cluster shrank, as w = 4 after going from five voters to three.
+    /// </summary>
+    private static ValidationError? CheckQuorums(
+        LeaderlessSettings? before,
+        ClusterSize cluster,
+        LeaderlessSettings requested,
+        bool isPlaced
+    )
+    {
         var (replicas, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
         if (requested.W > replicas && (isPlaced || requested.W != before?.W))
         {

@@ -55,24 +55,8 @@ internal static partial class BackupCommand
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var verb = words.Length == 0 ? "" : words[0];
-        // The options that take a value, and the switches, of each verb. The last case is restore. An unknown verb is
-        // parsed like it, so that --help still works.
-        (string[] Options, string[] Switches) own = verb switch
-        {
-            "list" or "rows" => ([], []),
-            "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
-            _ => (
-                [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
-                ["--rows-later", RevisionRaise.Raise, RevisionRaise.Keep]
-            ),
-        };
         var isKnown = verb is "list" or "rows" or "verify" or "restore";
-        var arguments = OfflineArguments.Read(
-            isKnown ? words[1..] : words,
-            [.. own.Options, .. BackupLocation.Options],
-            [.. own.Switches, "--json", "--insecure"],
-            out var problem
-        );
+        var arguments = ReadArguments(verb, isKnown ? words[1..] : words, out var problem);
         if (arguments.Help)
         {
             output.WriteLine(Help);
@@ -99,47 +83,7 @@ internal static partial class BackupCommand
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return ReportErrorsAsync(
-            error,
-            async () =>
-            {
-                using var location = new BackupLocation(arguments);
-                var asJson = arguments.Has("--json");
-                switch (verb)
-                {
-                    case "list":
-                        ArchiveListing.Print(await location.ListAsync(), asJson, output);
-                        return ExitCode.Ok;
-                    case "rows":
-                        // Only the last of the named files is read.
-                        await using (var rows = Console.OpenStandardOutput())
-                        {
-                            BackupRows.Print((await location.NamedFilesAsync())[^1], rows);
-                            return ExitCode.Ok;
-                        }
-
-                    // An increment that is named alone has no full backup to build on, so only its checksums are
-                    // verified. For a full backup, TryRunOnIncrement returns false, and the code below verifies it.
-                    case "verify"
-                        when !location.IsArchive
-                            && await location.NamedFilesAsync() is [var file]
-                            && VerifiedBackup.TryRunOnIncrement(file, asJson, output):
-                        return ExitCode.Ok;
-                }
-
-                // The chain is a full backup, followed by the increments that lead up to the target.
-                var chain = await location.ChainAsync(target);
-                // For named files, raftctl shows the progress itself.
-                await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
-                if (restore is not null)
-                {
-                    return await RestoreAsync(restore, chain, arguments, output, error);
-                }
-
-                VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
-                return ExitCode.Ok;
-            }
-        );
+        return ReportErrorsAsync(error, () => RunVerbAsync(verb, arguments, target, restore, output, error));
     }
 
     /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
@@ -206,10 +150,88 @@ internal static partial class BackupCommand
             _progressInterval
         );
 
+    private static OfflineArguments ReadArguments(string verb, string[] words, out string? problem)
+    {
+        // The options that take a value, and the switches, of each verb. The last case is restore. An unknown verb is
+        // parsed like it, so that --help still works.
+        (string[] Options, string[] Switches) ofVerb = verb switch
+        {
+            "list" or "rows" => ([], []),
+            "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
+            _ => (
+                [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
+                ["--rows-later", RevisionRaise.Raise, RevisionRaise.Keep]
+            ),
+        };
+        return OfflineArguments.Read(
+            words,
+            [.. ofVerb.Options, .. BackupLocation.Options],
+            [.. ofVerb.Switches, "--json", "--insecure"],
+            out problem
+        );
+    }
+
+    /// <summary>Runs a verb whose arguments are valid. <c>restore</c> is null for every other verb.</summary>
+    private static async Task<int> RunVerbAsync(
+        string verb,
+        OfflineArguments arguments,
+        RestoreTarget target,
+        BackupRestore? restore,
+        TextWriter output,
+        TextWriter error
+    )
+    {
+        using var location = new BackupLocation(arguments);
+        var asJson = arguments.Has("--json");
+        if (verb == "list")
+        {
+            ArchiveListing.Print(await location.ListAsync(), asJson, output);
+            return ExitCode.Ok;
+        }
+
+        if (verb == "rows")
+        {
+            // Only the last of the named files is read.
+            await using var rows = Console.OpenStandardOutput();
+            BackupRows.Print((await location.NamedFilesAsync())[^1], rows);
+            return ExitCode.Ok;
+        }
+
+        if (verb == "verify" && await TryVerifyLoneIncrementAsync(location, asJson, output))
+        {
+            return ExitCode.Ok;
+        }
+
+        // The chain is a full backup, followed by the increments that lead up to the target.
+        var chain = await location.ChainAsync(target);
+        // For named files, raftctl shows the progress itself.
+        await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
+        if (restore is not null)
+        {
+            return await RestoreAsync(restore, chain, asJson, output, error);
+        }
+
+        VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
+        return ExitCode.Ok;
+    }
+
+    /// <summary>
+    /// Verifies an increment that is named alone. It has no full backup to build on, so only its checksums are checked.
+    /// Returns false if the arguments name anything else.
+    /// </summary>
+    private static async Task<bool> TryVerifyLoneIncrementAsync(
+        BackupLocation location,
+        bool asJson,
+        TextWriter output
+    ) =>
+        !location.IsArchive
+        && await location.NamedFilesAsync() is [var file]
+        && VerifiedBackup.TryRunOnIncrement(file, asJson, output);
+
     private static async Task<int> RestoreAsync(
         BackupRestore restore,
         BackupChain chain,
-        OfflineArguments arguments,
+        bool asJson,
         TextWriter output,
         TextWriter error
     )
@@ -221,95 +243,17 @@ internal static partial class BackupCommand
             return problem.Code;
         }
 
-        // raisedTo is the revision at which the new cluster continues, if it was raised; otherwise null.
-        var (position, identity, raisedTo) = restored!;
-        var data = Path.GetFullPath(restore.Data);
-
-        // Warn about tables without a leader. Their rows are not in the log's history, so they come from one backup
-        // file, as they were when it was made, whatever revision is restored.
-        foreach (var table in restored.Leaderless.Where(table => table.File is null))
+        var report = new RestoreReport(restore, chain, restored!);
+        report.WarnOfLeaderlessTables(error);
+        if (asJson)
         {
-            error.WriteLine(
-                $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it"
-            );
+            report.PrintJson(output);
+        }
+        else
+        {
+            report.PrintText(output);
         }
 
-        foreach (var table in restored.Leaderless.Where(table => table.MayLackColumns))
-        {
-            error.WriteLine(
-                $"raftcluster-node: {table.Name} has no leader, so its rows are from after that revision: if a column "
-                    + "was dropped in between, later rows show null in it. Leave out the later files to avoid that"
-            );
-        }
-
-        // These are the placed tables whose rows were left out.
-        foreach (var table in restored.PostponedTables)
-        {
-            error.WriteLine(
-                $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
-                    + $"'raftctl table placement {table} --wait', and then "
-                    + $"'raftctl backup load {chain.Backups[^1].Input.Name}'"
-            );
-        }
-
-        if (arguments.Has("--json"))
-        {
-            output.WriteLine(
-                OfflineJson.Write(json =>
-                {
-                    json.WriteString("data", data);
-                    json.WriteString("node", identity.Node);
-                    json.WriteString("cluster", identity.Cluster);
-                    json.WriteString("clusterId", identity.ClusterId);
-                    json.WriteNumber("epoch", identity.Epoch);
-                    OfflineJson.Write(json, position);
-                    VerifiedBackup.Write(json, restored.Leaderless);
-                    if (raisedTo is { } revision)
-                    {
-                        json.WriteNumber("raisedTo", revision);
-                    }
-                })
-            );
-            return ExitCode.Ok;
-        }
-
-        output.WriteLine(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"
-            )
-        );
-        VerifiedBackup.Print(output, restored.Leaderless);
-        if (raisedTo is { } raised)
-        {
-            output.WriteLine(RevisionRaise.Describe(raised));
-        }
-        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
-        {
-            // Without a raise, an old state version lets the new cluster reuse the old one's fences and lease ids.
-            output.WriteLine(RevisionRaise.IdReuseWarning);
-        }
-
-        // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may
-        // have come later.
-        if (raisedTo is null && restore.RaisesRevision is null)
-        {
-            output.WriteLine(RevisionRaise.NoEtcdClients);
-        }
-
-        output.WriteLine(
-            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: "
-                + $"session tokens and feed"
-        );
-        output.WriteLine("cursors of the cluster that was backed up are rejected there");
-        output.WriteLine(
-            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} "
-                + $"--peer {identity.Peer}"
-        );
-        output.WriteLine(
-            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
-                + $"{identity.Http}"
-        );
         return ExitCode.Ok;
     }
 

@@ -73,10 +73,14 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         using (folder)
         {
             var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
-            // The new history has no ancestors, so no replica's folder from before the restore belongs to it.
+
+            // The lineage lists the former epochs whose replicas of tables without a leader a node may keep. After a
+            // restore there are none.
             new ReplicaLineage(Recovery.IdOf(restored.Identity), Ancestors: []).Save(folder!.Path);
             using var audit = AuditLog.Of(data, Node);
-            await audit.RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+            await audit
+                .RecordAsync(AuditAction.OfUser("restore", json => WriteAuditDetails(json, restored)))
+                .ConfigureAwait(false);
 
             // The identity is written last. Only with it can a node start on the folder.
             fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
@@ -103,65 +107,35 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         chain.SkipsLeaderlessRows = RowsLater;
         var position = chain.Assemble(rowsFolder);
         var last = chain.Last;
-        var postponedTables = RowsLater ? RestoredReplicas.LeavePlacedOut(chain, rowsFolder) : [];
-        if (postponedTables.Length > 0)
-        {
-            // This marker tells the node that rows are missing, and the time of the backup that has them.
-            DurableFile.Replace(
-                Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName),
-                BitConverter.GetBytes(chain.Backups[^1].Header.CreatedAt.UtcTicks)
-            );
-        }
-
+        var postponedTables = RowsLater ? PostponePlacedTables(chain, rowsFolder, folder.Path) : [];
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
-        var replicaRows = Path.Combine(rowsFolder, ReplicasFile.Name);
-        if (File.Exists(replicaRows))
-        {
-            // The node imports these rows when it starts.
-            File.Move(replicaRows, Path.Combine(folder.Path, ReplicasFile.Restored));
-            disk.SyncFolder(folder.Path);
-        }
+        MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Raise the revision or shift the ids, so that the new cluster reuses no fence or lease id. An old state
-        // version can't shift them. The step also runs to record that etcd's clients have used the cluster.
+        // 3. Fences and lease ids derive from revisions, and the new cluster must not reuse those of the old one. So
+        // raise the revision, or add an offset to new ids, which an old state version can't do. The same step records
+        // that etcd's clients have used the cluster.
         var raises = RaisesRevision ?? last.EtcdClients;
-        var start =
-            RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
-                ? RevisionRaise.Run(
-                    rowsFolder,
-                    last.EtcdClients,
-                    raises,
-                    TimeProvider.System.GetUtcNow(),
-                    last.StateVersion
-                )
-                : position;
-
-        // 4. Write the term, an empty log that continues after the rows, and the pointer to the rows.
-        using (var vote = VoteStore.Open(log, IgnoreFatalError))
-        {
-            vote.Save(Math.Max(start.Term, last.CurrentTerm), votedFor: []);
-        }
-
-        // A term without a log normally means that the log was lost. Here that is expected (mayBeGone).
-        await using (
-            var newLog = SegmentedLog.Open(
-                log,
-                new SegmentedLogOptions { SegmentBytes = 1 << 20 },
-                IgnoreFatalError,
-                mayBeGone: true
+        var changesRows = RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients;
+        var start = changesRows
+            ? RevisionRaise.Run(
+                rowsFolder,
+                last.EtcdClients,
+                raises,
+                TimeProvider.System.GetUtcNow(),
+                last.StateVersion
             )
-        )
-        {
-            if (start.Index > 0)
-            {
-                await newLog.ResetAsync(start.Index, start.Term).ConfigureAwait(false);
-            }
-        }
+            : position;
 
-        new StorePointer(StorePointer.First.Folder, start.Index, start.Term, RebuildPhase.None, Reason: "").Write(
-            disk,
-            folder.Path
+        // 4. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
+        await CreateLogAsync(log, start, last.CurrentTerm).ConfigureAwait(false);
+        var pointer = new StorePointer(
+            StorePointer.First.Folder,
+            start.Index,
+            start.Term,
+            RebuildPhase.None,
+            Reason: ""
         );
+        pointer.Write(disk, folder.Path);
         if (last.StateVersion > 0)
         {
             // Store the state version with the members, so that an older release neither opens these rows nor joins.
@@ -170,29 +144,76 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
         }
 
-        var cluster = Cluster ?? last.Cluster;
-        return new Restored(
-            position,
-            new NodeIdentity
-            {
-                Format = NodeIdentity.CurrentFormat,
-                Cluster = cluster,
-                ClusterId = NewClusterId(),
-                Epoch = checked(last.Epoch + 1),
-                Node = Node,
-                Http = Http,
-                Peer = Peer,
-                Members = [$"{Node}={Http}/{Peer}"],
-            },
-            raises ? start.Revision : null
-        )
+        return new Restored(position, NewIdentity(last), RaisedTo: raises ? start.Revision : null)
         {
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,
         };
     }
 
-    private static void Write(Utf8JsonWriter json, Restored restored)
+    /// <summary>Leaves out the rows of placed tables, and returns the names of those tables.</summary>
+    private static string[] PostponePlacedTables(BackupChain chain, string rowsFolder, string dataFolder)
+    {
+        var postponedTables = RestoredReplicas.LeavePlacedOut(chain, rowsFolder);
+        if (postponedTables.Length > 0)
+        {
+            // This marker tells the node that rows are missing, and the time of the backup that has them.
+            DurableFile.Replace(
+                Path.Combine(dataFolder, LocalReplicaManager.RowsLaterName),
+                BitConverter.GetBytes(chain.Backups[^1].Header.CreatedAt.UtcTicks)
+            );
+        }
+
+        return postponedTables;
+    }
+
+    /// <summary>Moves the rows of tables without a leader to where the node imports them when it starts.</summary>
+    private static void MoveLeaderlessRowsForImport(string rowsFolder, string dataFolder)
+    {
+        var leaderlessRows = Path.Combine(rowsFolder, ReplicasFile.Name);
+        if (File.Exists(leaderlessRows))
+        {
+            File.Move(leaderlessRows, Path.Combine(dataFolder, ReplicasFile.Restored));
+            LocalDisk.Instance.SyncFolder(dataFolder);
+        }
+    }
+
+    /// <summary>Writes the term, and an empty log that continues after the last entry of the rows.</summary>
+    private static async Task CreateLogAsync(string logFolder, AppliedPosition start, long currentTerm)
+    {
+        using (var vote = VoteStore.Open(logFolder, IgnoreFatalError))
+        {
+            vote.Save(Math.Max(start.Term, currentTerm), votedFor: []);
+        }
+
+        // A term without a log normally means that the log was lost. Here that is expected (mayBeGone).
+        await using var log = SegmentedLog.Open(
+            logFolder,
+            new SegmentedLogOptions { SegmentBytes = 1 << 20 },
+            IgnoreFatalError,
+            mayBeGone: true
+        );
+        if (start.Index > 0)
+        {
+            await log.ResetAsync(start.Index, start.Term).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The identity of the only member of a new cluster, in the epoch after the backup's.</summary>
+    private NodeIdentity NewIdentity(BackupHeader backup) =>
+        new()
+        {
+            Format = NodeIdentity.CurrentFormat,
+            Cluster = Cluster ?? backup.Cluster,
+            ClusterId = NewClusterId(),
+            Epoch = checked(backup.Epoch + 1),
+            Node = Node,
+            Http = Http,
+            Peer = Peer,
+            Members = [$"{Node}={Http}/{Peer}"],
+        };
+
+    private static void WriteAuditDetails(Utf8JsonWriter json, Restored restored)
     {
         json.WriteString("clusterId", restored.Identity.ClusterId);
         json.WriteNumber("epoch", restored.Identity.Epoch);

@@ -85,7 +85,7 @@ internal static class RecoverCommand
     )
     {
         var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { RaisesRevision = raises };
-        var accepts = arguments.Has(Accept);
+        var acceptsDataLoss = arguments.Has(Accept);
         var asJson = arguments.Has("--json");
         if (!asJson)
         {
@@ -107,13 +107,13 @@ internal static class RecoverCommand
             );
         }
 
-        if (!accepts)
+        if (!acceptsDataLoss)
         {
             // This is a dry run, which only shows what the recovery would do.
             WriteJsonIfRequested(output, asJson, recovery, done: false);
             if (!asJson)
             {
-                Warn(output, recovery.Newest!);
+                PrintDryRunWarning(output, recovery.Newest!);
             }
 
             return ExitCode.Ok;
@@ -128,47 +128,52 @@ internal static class RecoverCommand
         WriteJsonIfRequested(output, asJson, recovery, done: true);
         if (!asJson)
         {
-            output.WriteLine(
-                $"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, "
-                    + $"the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
-            );
-            if (recovery.RaisedTo is { } raised)
-            {
-                output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
-            }
-            else if (!RevisionRaise.KeepsIdsApart(raises: false, recovery.Newest.Members?.StateVersion ?? 0))
-            {
-                // With so old a state version, the new cluster may issue the old one's fences and lease ids again.
-                output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
-            }
-
-            output.WriteLine(
-                $"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}."
-            );
-            output.WriteLine(
-                "NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended."
-            );
-            if (Directory.Exists(Path.Combine(recovery.Newest.Path, LocalReplica.FolderName)))
-            {
-                output.WriteLine(
-                    "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
-                        + "Move each into the new folder of a node of the same name before it joins, and then run\n"
-                        + "'raftctl placement resume'."
-                );
-                output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
-            }
-
-            output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");
-            output.WriteLine(
-                $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT "
-                    + $"--join {identity.Http}"
-            );
+            PrintDone(output, recovery, identity!);
         }
 
         return ExitCode.Ok;
     }
 
-    private static void Warn(TextWriter output, SurvivingFolder newest)
+    /// <summary>Prints the result of a recovery, and what the operator must do next.</summary>
+    private static void PrintDone(TextWriter output, Recovery recovery, NodeIdentity identity)
+    {
+        var folder = recovery.Newest!;
+        output.WriteLine(
+            $"DONE. {folder.Path} is now node {identity.Node}, "
+                + $"the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
+        );
+        if (recovery.RaisedTo is { } raised)
+        {
+            output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
+        }
+        else if (!RevisionRaise.KeepsIdsApart(raises: false, folder.Members?.StateVersion ?? 0))
+        {
+            // With so old a state version, the new cluster may issue the old one's fences and lease ids again.
+            output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
+        }
+
+        output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
+        output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
+
+        // This subfolder exists if the node has a replica of tables without a leader.
+        if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
+        {
+            output.WriteLine(
+                "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
+                    + "Move each into the new folder of a node of the same name before it joins, and then run\n"
+                    + "'raftctl placement resume'."
+            );
+            output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
+        }
+
+        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {folder.Path}");
+        output.WriteLine(
+            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT "
+                + $"--join {identity.Http}"
+        );
+    }
+
+    private static void PrintDryRunWarning(TextWriter output, SurvivingFolder newest)
     {
         output.WriteLine("NOTHING WAS CHANGED.");
         output.WriteLine(

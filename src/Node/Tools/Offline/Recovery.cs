@@ -18,6 +18,11 @@ namespace RaftCluster.Node.Tools.Offline;
 /// a new cluster id and the next epoch. Every entry in that log counts as committed. The small files that it changes
 /// are first saved in a subfolder.
 /// </summary>
+/// <remarks>
+/// The replicas of tables without a leader outlive the recovery. So the folder also gets a lineage, which names the old
+/// history and the fork: the last revision that the new history shares with it. By that, a replica knows which of its
+/// tables still exist.
+/// </remarks>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 {
     private static readonly string[] _changedFiles =
@@ -149,11 +154,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             Members = [Addresses.Format(self)],
         };
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
-        SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), Record(chosen, identity, now));
+        SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
 
-        // Save the lineage, which records the history that the new one continues, before the identity. A node that does
-        // not know its ancestor would treat its own replicas as foreign. A history's id is the cluster id, mixed with
-        // the random origin that a new cluster draws (0 for none).
+        // Save the lineage before the identity. A node with the new id but without the lineage would treat its replica
+        // as another cluster's. The old history's id is its cluster id XOR the random number that the cluster drew at
+        // its creation (0 for none).
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
         ReplicaLineage
             .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
@@ -172,7 +177,16 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             )
         );
 
-        // No member is left to rebuild this node from, or to lead in its place, so end a rebuild and a drain.
+        EndRebuildAndDrain(chosen);
+        return identity;
+    }
+
+    /// <summary>
+    /// Ends a rebuild and a drain, because no member is left to rebuild this node from, or to lead in its place.
+    /// </summary>
+    private static void EndRebuildAndDrain(SurvivingFolder chosen)
+    {
+        var disk = LocalDisk.Instance;
         if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
         {
             // The marker says how far the log was synced. If it is of a log that was lost, this one would look damaged.
@@ -185,8 +199,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         {
             drain.Set(drained: false);
         }
-
-        return identity;
     }
 
     /// <summary>The cluster's id, which is also that of its history after a recovery or a restore.</summary>
@@ -194,8 +206,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Records the last revision of the old history, and then raises the revision or shifts the ids of leases and
-    /// fences (see <see cref="RevisionRaise"/>). Returns the raised revision, or null.
+    /// Records the fork. Then it raises the revision, or adds an offset to new lease ids and fences, so that the new
+    /// cluster does not reuse those of the old one. Returns the raised revision, or null.
     /// </summary>
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen,
@@ -261,7 +273,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         return originalsFolder;
     }
 
-    private byte[] Record(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) =>
+    private byte[] DescribeAsJson(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) =>
         System.Text.Encoding.UTF8.GetBytes(
             OfflineJson.Write(json =>
             {

@@ -22,7 +22,14 @@ internal sealed record RestoredTable(string Name, long Rows, string? File)
     public bool MayLackColumns { get; init; }
 }
 
-/// <summary>Restores each table without a leader from the last backup that has its rows.</summary>
+/// <summary>
+/// Restores the tables without a leader. They have no revisions, so each full backup and each increment has all their
+/// rows, and a table is taken from the last backup that has it. A table's id is the revision that created it.
+/// </summary>
+/// <remarks>
+/// For example, the backups end at revisions 100 and 150, and the restore stops at 120. The tables come from the second
+/// backup. But one that was dropped at 130 is not in that, so it comes from the first.
+/// </remarks>
 internal static class RestoredReplicas
 {
     /// <summary>
@@ -33,70 +40,58 @@ internal static class RestoredReplicas
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
-        // Assembling has left the rows of the last backup in "path". If the restore stops before that backup's
-        // revision, "earlier" has those of the backup before it, because the last one lacks the tables that were
-        // dropped in between.
-        var path = Path.Combine(folder, ReplicasFile.Name);
-        var earlier = Path.Combine(folder, ReplicasFile.Earlier);
-        var header = chain.Backups[^1].Header;
-        var reachesEnd = header.Revision <= revision;
+        // Assembling has left the last backup's rows in one file. If the restore stops before that backup's end, a
+        // second file has the rows of the backup before it.
+        var lastRows = Path.Combine(folder, ReplicasFile.Name);
+        var earlierRows = Path.Combine(folder, ReplicasFile.Earlier);
+        var last = chain.Backups[^1];
+        var reachesEnd = last.Header.Revision <= revision;
 
         // The last backup has no such table, so there is nothing to collect. That is not certain if archive segments
         // were replayed after it: they carry no rows of such tables, but may have created one.
-        if (reachesEnd && !File.Exists(path) && chain.Segments == 0)
+        if (reachesEnd && !File.Exists(lastRows) && chain.Segments == 0)
         {
-            File.Delete(earlier);
+            File.Delete(earlierRows);
             return [];
         }
 
         var tables = TablesOf(folder);
-        var counts = Count(path, header);
-
-        // Whether the last backup has the table's rows. Its header lists the tables, except in backup format 2. There a
-        // table is included if it has records, or if it existed at the backup's revision and so was merely empty.
-        bool IsInLastBackup(Table table) =>
-            header.Leaderless.IsDefault
-                ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
-                : header.Leaderless.Contains(table.Created);
-
-        // A table that the backup lacks is taken from the one before, if it existed by then. A table's id is the
-        // revision that created it.
-        var older = tables
-            .Where(table =>
-                !IsInLastBackup(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision
-            )
-            .Select(table => table.Created)
-            .ToHashSet();
-        var olderCounts = older.Count > 0 ? Count(earlier, chain.Backups[^2].Header) : [];
+        var lastCounts = Count(lastRows, last.Header);
+        var fromEarlier = tables.Where(IsOnlyInEarlierBackup).Select(table => table.Created).ToHashSet();
+        var earlierCounts = fromEarlier.Count > 0 ? Count(earlierRows, chain.Backups[^2].Header) : [];
         if (tables.Length > 0)
         {
-            Append(path, earlier, older);
+            Append(lastRows, earlierRows, fromEarlier);
         }
 
-        File.Delete(earlier);
-        return
-        [
-            .. tables.Select(table =>
-                older.Contains(table.Created)
-                    ? new RestoredTable(
-                        table.Name,
-                        olderCounts.GetValueOrDefault(table.Created),
-                        chain.Backups[^2].Input.Name
-                    )
-                    : new RestoredTable(
-                        table.Name,
-                        counts.GetValueOrDefault(table.Created),
-                        IsInLastBackup(table) ? chain.Backups[^1].Input.Name : null
-                    )
-                    {
-                        MayLackColumns =
-                            !reachesEnd
-                            && IsInLastBackup(table)
-                            && !table.Definition.IsFree
-                            && table.Definition.Columns.Any(static column => !column.Nullable),
-                    }
-            ),
-        ];
+        File.Delete(earlierRows);
+        return [.. tables.Select(Describe)];
+
+        // The header lists the tables, except in the older backup format 2. There a table is included if it has
+        // records, or if it existed at the backup's revision and so was merely empty.
+        bool IsInLastBackup(Table table) =>
+            last.Header.Leaderless.IsDefault
+                ? lastCounts.ContainsKey(table.Created) || (reachesEnd && last.Header.HasReplicas)
+                : last.Header.Leaderless.Contains(table.Created);
+
+        bool IsOnlyInEarlierBackup(Table table) =>
+            !IsInLastBackup(table) && File.Exists(earlierRows) && table.Created <= chain.Backups[^2].Header.Revision;
+
+        RestoredTable Describe(Table table)
+        {
+            if (fromEarlier.Contains(table.Created))
+            {
+                var earlierCount = earlierCounts.GetValueOrDefault(table.Created);
+                return new RestoredTable(table.Name, earlierCount, chain.Backups[^2].Input.Name);
+            }
+
+            var isInBackup = IsInLastBackup(table);
+            var count = lastCounts.GetValueOrDefault(table.Created);
+            return new RestoredTable(table.Name, count, isInBackup ? last.Input.Name : null)
+            {
+                MayLackColumns = !reachesEnd && isInBackup && HasRequiredColumn(table.Definition),
+            };
+        }
     }
 
     /// <summary>
@@ -114,6 +109,10 @@ internal static class RestoredReplicas
         return [.. placed.Values];
     }
 
+    private static bool HasRequiredColumn(TableDefinition definition) =>
+        !definition.IsFree && definition.Columns.Any(static column => !column.Nullable);
+
+    /// <summary>The tables without a leader that the restored store defines, sorted by name.</summary>
     private static Table[] TablesOf(string folder)
     {
         using var store = RowStore.Open(folder);
@@ -146,11 +145,11 @@ internal static class RestoredReplicas
     {
         using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.None, 128 << 10);
         var bytes = new ArrayBufferWriter<byte>();
-        foreach (
-            var row in tables.Count > 0
+        var rows =
+            tables.Count > 0
                 ? ReplicaDump.Read(earlier).Where(row => tables.Contains(StorageKeys.TableOf(row.StorageKey)))
-                : []
-        )
+                : [];
+        foreach (var row in rows)
         {
             ReplicaDump.Write(bytes, row);
             file.Write(bytes.WrittenSpan);

@@ -1,18 +1,30 @@
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// What one node has in its archive, according to the last listing and its own writes since. Thread-safe, because
-/// segments are written while a full backup or a listing is under way.
+/// Remembers which files one node has in its backup folder or bucket, according to the last listing and its own writes
+/// since. The node decides from this what to write next. Full backups and increments are remembered one by one.
+/// Segments, the small and frequent files between them, count only by the revisions that they cover. Thread-safe,
+/// because segments are written while a full backup or a listing is under way.
 /// </summary>
 internal sealed class ArchiveLedger
 {
     private readonly Lock _gate = new();
-    private readonly List<string> _writtenBackups = [];
+
+    // The full backups and increments, oldest first, and the names of those that this process wrote, in that order.
     private List<ArchivedFile> _backups = [];
+    private readonly List<string> _writtenBackups = [];
+
+    // The revisions that increments and segments cover, and the part that was written since the last listing started.
     private RevisionSpans _spans = new([]);
     private RevisionSpans _addedDuringListing = new([]);
-    private long? _lastSegment;
+
+    // The revision that the last segment reaches; null without segments.
+    private long? _lastSegmentRevision;
+
+    // The full backup that is being written; null for none.
     private BackupHeader? _pendingFull;
+
+    // The highest log index in any file that this process wrote; null before the first.
     private long? _lastIndex;
 
     /// <summary>The newest full backup or increment; null for none.</summary>
@@ -70,21 +82,24 @@ internal sealed class ArchiveLedger
     {
         lock (_gate)
         {
-            // Prefer the last segment to a newer full backup, so that the revisions between them can be restored.
             var archived = ArchivedRevision;
-            long?[] candidates =
-            [
-                _lastSegment < archived ? _lastSegment : null,
-                archived,
-                _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null,
-            ];
+
+            // If a full backup has overtaken the last segment, continue after that segment, so that the revisions in
+            // between are saved too.
+            var overtakenSegment = _lastSegmentRevision < archived ? _lastSegmentRevision : null;
+
+            // What the files will restore once the full backup that is being written is complete.
+            long? afterPendingFull = _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null;
+
+            // The usual base is the archived revision. Take the first candidate that the node's history still has.
+            long?[] candidates = [overtakenSegment, archived, afterPendingFull];
             return Array.Find(candidates, candidate => candidate is { } since && isInHistory(since));
         }
     }
 
     /// <summary>
-    /// Whether a file has the state after a log entry, or the first full backup will have it. Names have no index, so
-    /// only the files of this process count.
+    /// Whether a log entry is saved already, or will be by the first full backup, which is being written. File names
+    /// have no log index, so only the files that this process wrote count.
     /// </summary>
     public bool HasEntry(long index)
     {
@@ -104,7 +119,7 @@ internal sealed class ArchiveLedger
             _addedDuringListing.Add(file);
             if (file.IsSegment)
             {
-                _lastSegment = file.Revision;
+                _lastSegmentRevision = file.Revision;
             }
             else
             {
@@ -123,7 +138,7 @@ internal sealed class ArchiveLedger
         }
     }
 
-    /// <summary>Replaces what is known by the node's files in a listing, from the oldest to the newest.</summary>
+    /// <summary>Starts again from a listing of the node's files, sorted from the oldest to the newest.</summary>
     public void EndListing(List<ArchivedFile> files)
     {
         var spans = new RevisionSpans(files);
@@ -131,11 +146,13 @@ internal sealed class ArchiveLedger
         {
             spans.Add(_addedDuringListing);
             _spans = spans;
-            // What this process wrote is newest, whatever the names say. Otherwise a name from before the clock was
-            // set back would stay the newest, and make one backup after the other due.
+
+            // The backups that this process wrote go last, whatever their names say. The others have the index -1, and
+            // keep their order. Otherwise a backup from before the clock was set back would stay the newest, and the
+            // next backup would always be due.
             _backups = [.. files.Where(file => !file.IsSegment).OrderBy(file => _writtenBackups.IndexOf(file.Name))];
             _writtenBackups.RemoveAll(name => !_backups.Exists(file => file.Name == name));
-            _lastSegment ??= files.FindLast(file => file.IsSegment)?.Revision;
+            _lastSegmentRevision ??= files.FindLast(file => file.IsSegment)?.Revision;
         }
     }
 }

@@ -3,11 +3,20 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>A backup in a folder or a bucket, described by its name. No file must be opened to plan with it.</summary>
+/// <summary>
+/// A backup in a folder or a bucket, as its name describes it, so that a restore can be planned without opening files.
+/// There are three kinds. A segment is a small, frequent increment without the rows of tables without a leader.
+/// <code>
+/// CLUSTER-NODE-eEPOCH-TIME-r100.raftbackup              a full backup at revision 100
+/// CLUSTER-NODE-eEPOCH-TIME-r150-since100.raftbackup     an increment with the revisions 101 to 150
+/// CLUSTER-NODE-eEPOCH-TIME-r152-since150.raftsegment    a segment with the revisions 151 and 152
+/// </code>
+/// The name of an encrypted file also ends with <c>.age</c>.
+/// </summary>
 /// <param name="Address">Its path or URL.</param>
-/// <param name="History">The history that it belongs to, as <see cref="BackupOwner.History"/> names it.</param>
-/// <param name="Prefix">Identifies the node that wrote it, as <see cref="BackupOwner.Prefix"/> does.</param>
-/// <param name="Kind">One of the kinds of <see cref="BackupHeader"/>.</param>
+/// <param name="History">The name of the history that it belongs to: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
+/// <param name="Prefix">The start of its name, which identifies its node: <c>CLUSTER-NODE-eEPOCH-</c>.</param>
+/// <param name="Kind"><c>full</c>, <c>increment</c> or <c>segment</c>.</param>
 /// <param name="CreatedAt">When it was made, rounded down to a millisecond.</param>
 /// <param name="Since">The revision that it builds on; null for a full backup.</param>
 /// <param name="Revision">The revision that it reaches.</param>
@@ -38,15 +47,21 @@ internal sealed partial record ArchivedFile(
     /// <summary>Whether its header was needed to know its history, and could not be read.</summary>
     public bool IsUnreadable { get; init; }
 
-    /// <summary>Its history id, from <see cref="HistoryIds"/>; null in a bucket or a history's subfolder.</summary>
+    /// <summary>
+    /// The id that tells apart clusters with the same history name. It comes from headers, so it is null where a
+    /// listing reads none: in a bucket, and in a history's subfolder.
+    /// </summary>
     public string? HistoryId { get; init; }
 
-    /// <summary>Its <see cref="BackupHeader.Time"/>; null unless the listing has read its header.</summary>
+    /// <summary>
+    /// The time of its last log entry, in microseconds since 1970; null unless the listing has read its header.
+    /// </summary>
     public long? HistoryTime { get; init; }
 
     /// <summary>Parses the name at the end of an address; null if it is not the name of a backup.</summary>
     public static ArchivedFile? Parse(string address, string history, long bytes)
     {
+        // If the name does not match, all groups are empty, and so the time does not parse.
         var parts = NamePattern().Match(Path.GetFileName(address)).Groups;
         if (
             !DateTimeOffset.TryParseExact(

@@ -23,9 +23,19 @@ internal sealed record RestorableRange(long From, long To, DateTimeOffset FromTi
     public override string ToString() => $"revisions {From} to {To}, {Format(FromTime)} to {Format(ToTime)}";
 }
 
-/// <summary>The files of one history in an archive. It works out what they restore, from their names alone.</summary>
+/// <summary>
+/// The backup files of one history (one epoch of a cluster) in a folder or bucket. From their names, it works out which
+/// revisions can be restored, and plans which files a restore reads.
+/// </summary>
+/// <remarks>
+/// An increment has the revisions after its <c>Since</c> up to its <c>Revision</c>, and all rows of the tables without
+/// a leader. A segment has only such revisions. Several nodes may have written files, which then overlap; a file's
+/// <c>Prefix</c> identifies its node. For example, the plan for revision 160 may be a full backup at 100, an increment
+/// from 100 to 150, and a segment from 150 to 170.
+/// </remarks>
 internal sealed class ArchivedHistory
 {
+    // Sorted by revision, and by time within one revision.
     private readonly List<ArchivedFile> _files;
 
     /// <summary>Describes some files of one history, which may be of several nodes.</summary>
@@ -36,6 +46,7 @@ internal sealed class ArchivedHistory
         var spans = new RevisionSpans(_files);
         foreach (var full in _files.Where(file => file.IsFull))
         {
+            // A full backup starts a range, unless the files after an earlier one already reach it.
             if (Ranges.Count == 0 || full.Revision > Ranges[^1].To)
             {
                 var to = spans.ReachFrom(full.Revision);
@@ -74,8 +85,8 @@ internal sealed class ArchivedHistory
     /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
     /// <param name="target">Where the restore stops.</param>
     /// <param name="isBase">
-    /// Whether a full backup has nothing after the target. For a time only its header can prove that, because its
-    /// name has the time of another clock.
+    /// Whether a full backup has nothing after the target. If the target is a time, only the header can prove that:
+    /// the name has the time of the node's clock, but revisions have that of the leader's.
     /// </param>
     /// <returns>For a time, the files go on to the end of the range, and the replay finds where to stop.</returns>
     /// <exception cref="BackupException">The target is in a gap, or outside the archive.</exception>
@@ -96,31 +107,9 @@ internal sealed class ArchivedHistory
             _files.FindLast(file => file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isBase(file))
             ?? throw Unreachable(target);
         List<ArchivedFile> plan = [full];
-
-        // The newest increment has the newest rows of tables without a leader, even if it adds no revision.
-        var increment = _files
-            .Skip(_files.IndexOf(full))
-            .LastOrDefault(file => file.Kind == BackupHeader.Increment && IsWithinTarget(file));
-        if (increment is not null)
-        {
-            var earlier = _files.Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix);
-            Extend(plan, earlier.TakeWhile(file => file != increment), increment.Since!.Value, IsWithinTarget);
-            if (plan[^1].Revision >= increment.Since)
-            {
-                plan.Add(increment);
-            }
-        }
-
+        ExtendToNewestIncrement(plan, IsWithinTarget);
         Extend(plan, _files, end, IsWithinTarget);
-
-        // The newest segment has the newest progress of subscriptions, even if it adds no revision.
-        var segment = _files.FindLast(file => file.IsSegment && IsWithinTarget(file));
-        var before = plan.FindLastIndex(file => file.Revision == segment?.Revision);
-        if (before >= 0 && plan[before].CreatedAt < segment!.CreatedAt)
-        {
-            plan.Insert(before + 1, segment);
-        }
-
+        InsertNewestSegment(plan, IsWithinTarget);
         return plan;
     }
 
@@ -145,10 +134,10 @@ internal sealed class ArchivedHistory
             plan.DistinctBy(file => file.IsSegment ? file.Prefix : file.Address).All(hasKey);
 
         // A full backup without a key can't be checked. It is accepted here, and makes the plan unreadable below.
-        var mixed = Plan(target, full => !hasKey(full) || isBase(full));
-        if (IsReadable(mixed))
+        var planOfAllNodes = Plan(target, full => !hasKey(full) || isBase(full));
+        if (IsReadable(planOfAllNodes))
         {
-            return mixed;
+            return planOfAllNodes;
         }
 
         // "The newest" must mean the newest of all nodes, or one node's files could end early.
@@ -170,13 +159,14 @@ internal sealed class ArchivedHistory
         }
 
         // The restore fails on this plan, and names the file whose key is missing.
-        return mixed;
+        return planOfAllNodes;
     }
 
     /// <summary>
-    /// Corrects the order of the backups that have the same revision as a given one. Names order them by a clock, which
-    /// may have been wrong, and they differ in their rows of tables without a leader. So a backup that stands at an
-    /// earlier log entry than another one is dated before that.
+    /// Corrects the order of the backups that have the same revision as a given one. Their order matters, because they
+    /// differ in their rows of tables without a leader, whose writes make no revision. The times in their names may be
+    /// from a wrong clock, but the log indexes in their headers are reliable. So a backup with a lower index than
+    /// another is dated before that one.
     /// </summary>
     /// <param name="backup">The full backup or increment from which a plan takes those rows.</param>
     /// <param name="readHeader">Reads a file's header; null if it is damaged, or no key fits.</param>
@@ -218,6 +208,43 @@ internal sealed class ArchivedHistory
     public override string ToString() =>
         $"{Name} has {(Ranges.Count == 0 ? "no full backup" : string.Join(", and ", Ranges))}";
 
+    /// <summary>
+    /// Extends a plan, which has only its full backup so far, to the newest increment within the target. That one has
+    /// the newest rows of tables without a leader, so it is wanted even if it adds no revision.
+    /// </summary>
+    private void ExtendToNewestIncrement(List<ArchivedFile> plan, Func<ArchivedFile, bool> isWithinTarget)
+    {
+        var increment = _files
+            .Skip(_files.IndexOf(plan[0]))
+            .LastOrDefault(file => file.Kind == BackupHeader.Increment && isWithinTarget(file));
+        if (increment is null)
+        {
+            return;
+        }
+
+        // First reach the revision that the increment builds on. If there is a gap before it, it is left out.
+        var earlier = _files.Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix);
+        Extend(plan, earlier.TakeWhile(file => file != increment), increment.Since!.Value, isWithinTarget);
+        if (plan[^1].Revision >= increment.Since)
+        {
+            plan.Add(increment);
+        }
+    }
+
+    /// <summary>
+    /// Inserts the newest segment within the target, if the plan reaches its revision by an older file. The segment
+    /// adds no revision then, but it has newer progress of subscriptions, which changes without revisions.
+    /// </summary>
+    private void InsertNewestSegment(List<ArchivedFile> plan, Func<ArchivedFile, bool> isWithinTarget)
+    {
+        var segment = _files.FindLast(file => file.IsSegment && isWithinTarget(file));
+        var sameRevisionAt = plan.FindLastIndex(file => file.Revision == segment?.Revision);
+        if (sameRevisionAt >= 0 && plan[sameRevisionAt].CreatedAt < segment!.CreatedAt)
+        {
+            plan.Insert(sameRevisionAt + 1, segment);
+        }
+    }
+
     /// <summary>Appends files to a plan until it reaches a revision, or no file continues it.</summary>
     private static void Extend(
         List<ArchivedFile> plan,
@@ -230,14 +257,18 @@ internal sealed class ArchivedHistory
         var usable = new List<ArchivedFile>();
         while (plan[^1].Revision is var reached && reached < revision)
         {
+            // A file is usable if it starts at or before the revision that is reached, and ends after it.
             while (waiting.TryPeek(out var file) && file.Since <= reached)
             {
                 usable.Add(waiting.Dequeue());
             }
 
             usable.RemoveAll(file => file.Revision <= reached);
-            // An increment beyond the target would bring later rows of tables without a leader, so it comes last.
-            // Files of the full backup's node come first, because they are encrypted to the same keys.
+
+            // Choose by three preferences, in this order:
+            // 1. No increment beyond the target, because it would bring later rows of tables without a leader.
+            // 2. A file of the full backup's node, because it is encrypted to the same keys.
+            // 3. The file that reaches furthest.
             var next = usable.MaxBy(file =>
                 (file.IsSegment || isWithinTarget(file), file.Prefix == plan[0].Prefix, file.Revision)
             );

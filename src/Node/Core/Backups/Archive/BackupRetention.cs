@@ -1,6 +1,11 @@
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>Decides which files of a history a node removes after a full backup.</summary>
+/// <summary>Decides which old backup files a node removes after it has made a full backup.</summary>
+/// <remarks>
+/// The node retains its newest <c>Keep</c> full backups, and all later files. In a plain folder it removes only its own
+/// files. In an archive, which belongs to the whole cluster, it also removes the old files of other nodes, because a
+/// node that has left can't do that itself. A file's <c>Prefix</c> identifies the node that wrote it.
+/// </remarks>
 internal static class BackupRetention
 {
     /// <summary>The files that the node's retained full backups make unnecessary, the oldest first.</summary>
@@ -9,11 +14,46 @@ internal static class BackupRetention
     /// <param name="schedule">The node's schedule.</param>
     public static List<ArchivedFile> Expired(List<ArchivedFile> files, ArchivedFile made, BackupSchedule schedule)
     {
-        // Full backups for gaps or new keys must not push out the time that the scheduled ones would cover.
-        // So in an archive the oldest retained one must also be as old as it would be with scheduled ones alone.
-        var period = schedule.Every.TotalSeconds * (schedule.Increments + 1);
-        var minAgeSeconds = period * (schedule.Keep - 1);
-        var oldestRetained = files
+        if (FindOldestRetained(files, made, schedule) is not { } oldestRetained)
+        {
+            // The node has too few full backups yet. Its first one must not remove the older ones of other nodes.
+            return [];
+        }
+
+        // Another node that is still active keeps its newest full backup and all later files. Otherwise it would
+        // replace that backup at once, and then remove this node's.
+        var newestFullOfActiveNodes = files
+            .Where(file => file.Prefix != made.Prefix)
+            .GroupBy(file => file.Prefix)
+            .Where(node => node.Any(file => made.CreatedAt - file.CreatedAt < schedule.Every))
+            .ToDictionary(node => node.Key, node => node.LastOrDefault(file => file.IsFull)?.Revision);
+
+        bool IsNeededByActiveNode(ArchivedFile file) =>
+            newestFullOfActiveNodes.GetValueOrDefault(file.Prefix) is { } newestFull && file.Revision >= newestFull;
+
+        bool MayRemove(ArchivedFile file) =>
+            file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision);
+
+        return
+        [
+            .. files
+                .TakeWhile(file => file.Name != oldestRetained.Name)
+                .Where(file => MayRemove(file) && !IsNeededByActiveNode(file)),
+        ];
+    }
+
+    /// <summary>The node's oldest full backup that must stay; null if too few exist, or none is old enough.</summary>
+    private static ArchivedFile? FindOldestRetained(
+        List<ArchivedFile> files,
+        ArchivedFile made,
+        BackupSchedule schedule
+    )
+    {
+        // A node also makes unscheduled full backups, after a gap or for new keys. In an archive those must not shorten
+        // the time that can be restored. With a daily full backup and a Keep of 7, the oldest is at least 6 days old.
+        var secondsBetweenFullBackups = schedule.Every.TotalSeconds * (schedule.Increments + 1);
+        var minAgeSeconds = secondsBetweenFullBackups * (schedule.Keep - 1);
+        return files
             .TakeWhile(file => file.Name != made.Name)
             .Where(file => file.IsFull && file.Prefix == made.Prefix)
             .Append(made)
@@ -21,29 +61,5 @@ internal static class BackupRetention
             .LastOrDefault(file =>
                 !schedule.IsArchive || (made.CreatedAt - file.CreatedAt).TotalSeconds >= minAgeSeconds
             );
-        if (oldestRetained is null)
-        {
-            // Otherwise the first backup of a new node would remove all older ones of the other nodes.
-            return [];
-        }
-
-        // A node that still writes would replace its newest full backup at once, and then remove this node's.
-        var newestOfActive = files
-            .Where(file => file.Prefix != made.Prefix)
-            .GroupBy(file => file.Prefix)
-            .Where(node => node.Any(file => made.CreatedAt - file.CreatedAt < schedule.Every))
-            .ToDictionary(node => node.Key, node => node.LastOrDefault(file => file.IsFull)?.Revision);
-        return
-        [
-            .. files
-                .TakeWhile(file => file.Name != oldestRetained.Name)
-                .Where(file =>
-                    file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision)
-                )
-                .Where(file => !IsInNewestSetOfActiveNode(file)),
-        ];
-
-        bool IsInNewestSetOfActiveNode(ArchivedFile file) =>
-            newestOfActive.GetValueOrDefault(file.Prefix) is { } newestFull && file.Revision >= newestFull;
     }
 }

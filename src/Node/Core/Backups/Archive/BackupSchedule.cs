@@ -8,12 +8,14 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="Increments">How many incremental backups follow each full one.</param>
 internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
 {
-    /// <summary>The interval between segments; null for none.</summary>
+    /// <summary>
+    /// The interval between segments, the small files that save new revisions between two backups; null for none.
+    /// </summary>
     public TimeSpan? ArchiveEvery { get; init; }
 
     /// <summary>
-    /// Whether the place is the whole cluster's archive: it records its owner, retains backups by age too, and old
-    /// files of other nodes are removed. Otherwise it is a plain folder, in which each node counts its own backups.
+    /// Whether the folder or bucket is an archive, which belongs to the whole cluster. There a node retains backups by
+    /// age too, and also removes the old files of other nodes. In a plain folder, each node counts its own backups.
     /// </summary>
     public bool IsArchive { get; init; }
 
@@ -21,8 +23,8 @@ internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
     public BackupEncryption? Encryption { get; init; }
 
     /// <summary>
-    /// Whether the place is reserved for one history by an <see cref="OwnerMarker"/>. That holds for an archive, and
-    /// for an encrypted folder, because the node can't read the history id in an encrypted file.
+    /// Whether the folder or bucket is reserved for one cluster, by a marker file with that cluster's history id. An
+    /// archive is. So is an encrypted folder, because a node can't read from an encrypted file which cluster wrote it.
     /// </summary>
     public bool IsExclusive => IsArchive || Encryption is not null;
 }

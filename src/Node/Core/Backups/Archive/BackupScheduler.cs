@@ -8,12 +8,18 @@ using RaftCluster.Node.Platform.Faults;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// The background task that writes this node's full backups and increments into a folder or a bucket, and removes old
-/// files. It also owns the task of the <see cref="SegmentArchiver"/>.
+/// The background task that writes this node's full backups and increments into a folder or a bucket (the store), and
+/// removes old files. Each round lists the store if that is due, makes a backup if one is due, and then waits.
 /// </summary>
+/// <remarks>
+/// It also starts the <see cref="SegmentArchiver"/>, which saves new revisions in small files (segments) between the
+/// backups, and wakes this task when it needs a listing or a full backup. <c>_archive.Ledger</c> has what the node's
+/// files contain. Recipients are the public keys that backups are encrypted to. A store that is reserved for this
+/// cluster gets a marker file, which a listing writes once the cluster has agreed on its random history id.
+/// </remarks>
 internal sealed partial class BackupScheduler : IAsyncDisposable
 {
-    /// <summary>A small archive is listed at least once for so many intervals of segments.</summary>
+    /// <summary>With frequent segments, a small archive is listed again after this many of their intervals.</summary>
     private const int SegmentsPerListing = 30;
 
     /// <summary>The maximum delay before a failed backup is retried.</summary>
@@ -25,7 +31,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>How often an archive is listed, unless it is large or its segments come very often.</summary>
     private static readonly TimeSpan _listingInterval = TimeSpan.FromMinutes(1);
 
-    /// <summary>A request lists 1,000 files, so a large archive costs two requests a minute.</summary>
+    /// <summary>
+    /// A large archive is listed less often. A request lists 1,000 files, so this allows two requests a minute.
+    /// </summary>
     private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
 
     private readonly BackupSource _source;
@@ -38,7 +46,11 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly Channel<bool> _wakeUps = Channel.CreateBounded<bool>(1);
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
+
+    // The backups that have failed in a row.
     private int _failedBackups;
+
+    // The timestamp of the last listing, and how many files it found.
     private long _listedAt;
     private int _listedFiles;
 
@@ -168,53 +180,67 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         LogMade(_log, made.IsFull ? "a full backup" : "an increment", made.Address, made.Revision, made.Bytes);
         if (made.IsFull)
         {
-            var files = await _archive.RefreshAsync(token).ConfigureAwait(false);
-            if (!files.Exists(file => file.Name == made.Name))
-            {
-                throw new IOException($"{made.Address} was stored, but is missing from the list of files");
-            }
-
-            var expired = BackupRetention.Expired(files, made, _schedule);
-            if (await _archive.RemoveAsync(expired, token).ConfigureAwait(false) is > 0 and var removed)
-            {
-                LogRemoved(_log, removed, _archive.Location);
-            }
+            await RemoveExpiredAsync(made, token).ConfigureAwait(false);
         }
 
         _failedBackups = 0;
     }
 
-    /// <summary>
-    /// Whether a full backup can't wait: there is none with the current keys and branch, or segments have a gap.
-    /// </summary>
+    /// <summary>Removes the files that a new full backup makes unnecessary, once a listing shows that backup.</summary>
+    private async Task RemoveExpiredAsync(ArchivedFile made, CancellationToken token)
+    {
+        var files = await _archive.RefreshAsync(token).ConfigureAwait(false);
+        if (!files.Exists(file => file.Name == made.Name))
+        {
+            throw new IOException($"{made.Address} was stored, but is missing from the list of files");
+        }
+
+        var expired = BackupRetention.Expired(files, made, _schedule);
+        var removed = await _archive.RemoveAsync(expired, token).ConfigureAwait(false);
+        if (removed > 0)
+        {
+            LogRemoved(_log, removed, _archive.Location);
+        }
+    }
+
+    /// <summary>Whether a full backup is needed at once, because new files have nothing to build on.</summary>
     private bool NeedsFullNow(AgeRecipients? recipients)
     {
         var ledger = _archive.Ledger;
-        if (
-            ledger.ArchivedRevision is not { } archived
-            || ledger.Newest!.IsEncrypted != (recipients is not null)
-            || (recipients is not null && !_schedule.Encryption!.HasFullBackupFor(recipients))
-        )
+        if (ledger.ArchivedRevision is not { } archived)
+        {
+            return true; // There is no full backup yet.
+        }
+
+        if (HasEncryptionChanged(ledger.Newest!, recipients) || IsOfOtherBranch(ledger.Newest!))
         {
             return true;
         }
 
-        // A restore does not combine files of different branches, so an increment on the old one would have no base.
-        var newestId = ledger.Newest.HistoryId;
-        if (HistoryIds.IsBranch(newestId) && newestId != HistoryIds.OfBranch(_source.Branch))
+        // The next segment needs the node's history after the archived revision. A replica that is still behind the
+        // archive has dropped none of that.
+        var hasGap =
+            _schedule.ArchiveEvery is not null && archived <= _source.Revision && !_source.HasHistorySince(archived);
+        if (hasGap)
         {
-            return true;
+            LogGap(_log, _archive.Location, archived);
         }
 
-        // A replica that is still behind the archive has dropped nothing that the archive needs.
-        if (_schedule.ArchiveEvery is null || archived > _source.Revision || _source.HasHistorySince(archived))
-        {
-            return false;
-        }
-
-        LogGap(_log, _archive.Location, archived);
-        return true;
+        return hasGap;
     }
+
+    /// <summary>Whether encryption was turned on or off, or the keys differ from the last full backup's.</summary>
+    private bool HasEncryptionChanged(ArchivedFile newest, AgeRecipients? recipients) =>
+        recipients is null
+            ? newest.IsEncrypted
+            : !newest.IsEncrypted || !_schedule.Encryption!.HasFullBackupFor(recipients);
+
+    /// <summary>
+    /// Whether a file has another branch name than the next one would get. A node uses such a name while its folder
+    /// has look-alike files of another history, and a restore does not combine files of different branches.
+    /// </summary>
+    private bool IsOfOtherBranch(ArchivedFile file) =>
+        HistoryIds.IsBranch(file.HistoryId) && file.HistoryId != HistoryIds.OfBranch(_source.Branch);
 
     /// <summary>
     /// Makes a backup and records it in the audit log. If the record can't be written, no backup is made, and it is
@@ -261,6 +287,10 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         return made;
     }
 
+    /// <summary>
+    /// Waits until this replica has all acknowledged writes and a backup slot is free. Then it stores an increment or a
+    /// full backup.
+    /// </summary>
     private async Task<ArchivedFile> MakeAsync(bool needsFull, AgeRecipients? recipients, CancellationToken token)
     {
         var caughtUpAt = _time.GetUtcNow();
@@ -268,6 +298,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         await _source.EnterAsync(token).ConfigureAwait(false);
         try
         {
+            // The chain is the newest full backup and its increments. The schedule limits how many those are.
             PreparedBackup? increment = null;
             if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
             {
@@ -293,14 +324,14 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>The time until the next backup is due.</summary>
     private TimeSpan TimeUntilNext()
     {
-        // If the clock was set back, one backup is due at once. From then on that is the ledger's newest.
+        // The age is null without a backup, and negative if the clock was set back. In both cases one is due at once.
         var age = _time.GetUtcNow() - _archive.Ledger.Newest?.CreatedAt;
         return age >= TimeSpan.Zero && age < _schedule.Every ? _schedule.Every - age.Value : TimeSpan.Zero;
     }
 
     /// <summary>
     /// The time until the store is listed again. That happens before each backup, which must not build on files that
-    /// are gone. An archive is also listed in between, because its lag would otherwise hide lost files.
+    /// are gone. An archive is also listed in between, or its status would report revisions whose files are lost.
     /// </summary>
     private TimeSpan TimeUntilListing()
     {
@@ -309,15 +340,14 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             return TimeUntilNext();
         }
 
-        var interval = new[]
-        {
-            _schedule.ArchiveEvery * SegmentsPerListing ?? _listingInterval,
-            _listingInterval,
-        }.Min();
-        interval = new[] { interval, _listingIntervalPerFile * _listedFiles }.Max();
+        var usualInterval = Shorter(_schedule.ArchiveEvery * SegmentsPerListing ?? _listingInterval, _listingInterval);
+        var intervalForSize = _listingIntervalPerFile * _listedFiles;
+        var interval = usualInterval > intervalForSize ? usualInterval : intervalForSize;
         var left = interval - _time.GetElapsedTime(_listedAt);
-        return left < TimeSpan.Zero ? TimeSpan.Zero : new[] { left, TimeUntilNext() }.Min();
+        return left < TimeSpan.Zero ? TimeSpan.Zero : Shorter(left, TimeUntilNext());
     }
+
+    private static TimeSpan Shorter(TimeSpan first, TimeSpan second) => first < second ? first : second;
 
     private void ReportSuccess()
     {
@@ -334,6 +364,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         );
     }
 
+    /// <summary>Logs a failure, and shows it in the status.</summary>
     /// <returns>How long to wait until the next attempt.</returns>
     private TimeSpan ReportFailure(string reason)
     {

@@ -6,13 +6,27 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// Decides which files a node may build on and remove: only those that are proven to be of its own history.
+/// Decides which files in its backup folder or bucket a node may build on and remove: only those that are proven to be
+/// of its own history.
 /// </summary>
 /// <remarks>
 /// A name is no proof. A cluster that starts again on empty disks, or on old copies of its disks, writes files with the
-/// same kind of names as before, and the earlier files may be all that is left of the earlier writes. So a file with
-/// this node's name counts only if the <see cref="BackupJournal"/> has it. A file of another node, which this node only
-/// ever removes, counts if it has the cluster's history id.
+/// same kind of names as before, and the earlier files may be all that is left of the earlier writes. The evidence is:
+/// <list type="bullet">
+/// <item>
+/// The journal in the node's data folder. It gives a file one of three origins: <c>Own</c>, <c>Unproven</c> (left
+/// alone), or <c>Foreign</c> (certainly of another history). A file with this node's name must be <c>Own</c>.
+/// </item>
+/// <item>
+/// The history id, a random number that a new cluster draws. Another node's file must have it, and is not recorded in
+/// the journal then. This node only ever removes such files.
+/// </item>
+/// <item>
+/// The marker, an empty file whose name has the history id. It reserves an exclusive store (an archive, or an encrypted
+/// folder) for one cluster, and stands in for the ids in headers that the node can't read.
+/// </item>
+/// </list>
+/// If another history has files in an exclusive store, the node refuses to write there. A plain folder is shared.
 /// </remarks>
 /// <param name="source">Has the node's name and its revision.</param>
 /// <param name="store">The folder or bucket.</param>
@@ -36,7 +50,7 @@ internal sealed partial class FileOwnership(
     /// <summary>Whether the store has files of another history, beside which this node must not write.</summary>
     public bool IsRefused => _isRefused;
 
-    /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
+    /// <summary>Whether the store should have this cluster's marker, and has none yet.</summary>
     public bool LacksMarker => schedule.IsExclusive && !_hasMarker;
 
     /// <summary>Whether <see cref="SelectOwnAsync"/> would write the marker. It needs the final history id.</summary>
@@ -58,22 +72,21 @@ internal sealed partial class FileOwnership(
         CancellationToken token
     )
     {
-        // In a plain folder, each node minds only its own set.
+        // In a plain folder, a node ignores the files of other nodes.
         files = schedule.IsExclusive ? files : files.FindAll(HasNodeName);
+
+        // 1. If anything is in doubt, catch up first. The history id and the revisions come with the log, so a replica
+        // that is behind would misjudge the files.
         var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
         _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
         var mustWriteMarker = CanWriteMarker;
         var hasOtherMarker = markers.Count > (_hasMarker ? 1 : 0);
-        if (
-            mustWriteMarker
-            || hasOtherMarker
-            || files.Exists(file => OriginOf(file) is null || IsNewlyProvenForeign(file))
-        )
+        if (mustWriteMarker || hasOtherMarker || files.Exists(IsInDoubt))
         {
-            // The history id and the revisions come with the log, so a replica that is behind would misjudge the files.
             await catchUpAsync(token).ConfigureAwait(false);
         }
 
+        // 2. Check the markers again, because catching up may have changed the history id.
         var ownMarker = OwnerMarker.NameOf(consensus.HistoryId);
         _hasMarker = markers.Contains(ownMarker);
         var otherMarkers = markers.FindAll(marker => marker != ownMarker);
@@ -82,12 +95,15 @@ internal sealed partial class FileOwnership(
             await RemoveOtherMarkersAsync(otherMarkers, files, token).ConfigureAwait(false);
         }
 
-        // If the header was not read, the marker has the id. A cluster that has drawn an id has also written a marker.
+        // 3. Record the origins. A file whose header was not read is judged by the markers. A cluster that has drawn no
+        // history id uses its cluster id instead, and needs no marker for this.
         var isStoreOfThisHistory = otherMarkers.Count == 0 && (_hasMarker || HistoryId == _owner.ClusterId);
         bool HasHistoryId(ArchivedFile file) => file.HistoryId is { } id ? id == HistoryId : isStoreOfThisHistory;
 
         var lookalikes = LookalikesIn(files);
         RecordOrigins(files, lookalikes, HasHistoryId);
+
+        // 4. Refuse the store or start a branch if it has foreign files, and then reserve it if that is due.
         KeepApartFrom(lookalikes.FindLast(file => OriginOf(file) == FileOrigin.Foreign));
         if (mustWriteMarker && !_hasMarker)
         {
@@ -104,6 +120,9 @@ internal sealed partial class FileOwnership(
 
     private bool HasNodeName(ArchivedFile file) => file.Prefix == _owner.Prefix;
 
+    private bool IsInDoubt(ArchivedFile file) => OriginOf(file) is null || IsNewlyProvenForeign(file);
+
+    /// <summary>Whether a file has a revision that this cluster has not reached.</summary>
     private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
 
     /// <summary>
@@ -113,6 +132,7 @@ internal sealed partial class FileOwnership(
     private bool PredatesItsRevision(ArchivedFile file) =>
         file.HistoryTime is { } time && time < source.TimeOfRevision(file.Revision);
 
+    /// <summary>Whether a file that the journal lacks, or has as this node's own, can't be of this history.</summary>
     private bool IsNewlyProvenForeign(ArchivedFile file) =>
         OriginOf(file) switch
         {
@@ -136,8 +156,8 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
-    /// The files that a restore would put into one history with this node's. It separates clear files in a folder by
-    /// the history ids in their headers, but has only names for all others.
+    /// The lookalikes: the files that a restore would take for one history with this node's. A restore tells
+    /// unencrypted files in a folder apart by the history ids in their headers. For all others it has only their names.
     /// </summary>
     private List<ArchivedFile> LookalikesIn(List<ArchivedFile> files)
     {
@@ -159,32 +179,14 @@ internal sealed partial class FileOwnership(
         Func<ArchivedFile, bool> hasHistoryId
     )
     {
-        var changes = new Dictionary<string, FileOrigin>();
-
-        // A node that was just upgraded, or rebuilt on an empty disk, has no journal. Only then an id is proof enough.
-        var adopts = !journal.Exists;
-        foreach (var file in files.Where(file => OriginOf(file) is null))
-        {
-            if (!hasHistoryId(file))
-            {
-                changes[file.Name] = FileOrigin.Unproven;
-            }
-            else if (HasNodeName(file))
-            {
-                changes[file.Name] = adopts ? FileOrigin.Own : FileOrigin.Unproven;
-            }
-        }
-
-        // Unknown files with this node's name that are newer than all it remembers mean that its data folder was
-        // replaced by an old copy.
-        var newestOwn = files.FindLast(file => OriginOf(file) == FileOrigin.Own)?.Revision;
-        var wasSetBack =
-            !adopts
-            && lookalikes.Exists(file => HasNodeName(file) && OriginOf(file) is null && file.Revision >= newestOwn);
+        var hasJournal = journal.Exists;
+        var changes = JudgeUnknownFiles(files, hasHistoryId, hasJournal);
+        var wasRolledBack = hasJournal && HasForgottenNewestFiles(files, lookalikes);
         var foreign = lookalikes.FindAll(IsNewlyProvenForeign);
-        if (wasSetBack || foreign.Count > 0)
+        if (wasRolledBack || foreign.Count > 0)
         {
-            // The other history builds on the earlier files, so those stay too, and this node begins a new set.
+            // The history has forked, and the other side builds on the earlier files too. So the node gives up all of
+            // them, and starts again with a full backup.
             foreach (var file in files.Where(file => OriginOf(file) is FileOrigin.Own or null))
             {
                 changes[file.Name] = FileOrigin.Unproven;
@@ -194,6 +196,49 @@ internal sealed partial class FileOwnership(
         }
 
         journal.Update(changes, files.Select(file => file.Name).ToHashSet());
+        WarnOfFilesLeftAlone(files, changes);
+    }
+
+    /// <summary>
+    /// The origins of the files that the journal lacks, by name. Other nodes' files with the right id get none.
+    /// </summary>
+    private Dictionary<string, FileOrigin> JudgeUnknownFiles(
+        List<ArchivedFile> files,
+        Func<ArchivedFile, bool> hasHistoryId,
+        bool hasJournal
+    )
+    {
+        var origins = new Dictionary<string, FileOrigin>();
+        foreach (var file in files.Where(file => OriginOf(file) is null))
+        {
+            if (!hasHistoryId(file))
+            {
+                origins[file.Name] = FileOrigin.Unproven;
+            }
+            else if (HasNodeName(file))
+            {
+                // The id is proof enough only for a node without a journal: one that was just upgraded, or rebuilt on
+                // an empty disk.
+                origins[file.Name] = hasJournal ? FileOrigin.Unproven : FileOrigin.Own;
+            }
+        }
+
+        return origins;
+    }
+
+    /// <summary>
+    /// Whether the journal lacks a file with this node's name that is at least as new as all that it has. Then the data
+    /// folder, with the journal, was replaced by an old copy.
+    /// </summary>
+    private bool HasForgottenNewestFiles(List<ArchivedFile> files, List<ArchivedFile> lookalikes)
+    {
+        var newestOwn = files.FindLast(file => OriginOf(file) == FileOrigin.Own)?.Revision;
+        return lookalikes.Exists(file => HasNodeName(file) && OriginOf(file) is null && file.Revision >= newestOwn);
+    }
+
+    /// <summary>Warns of the files with this node's name that have just got another origin than <c>Own</c>.</summary>
+    private void WarnOfFilesLeftAlone(List<ArchivedFile> files, Dictionary<string, FileOrigin> changes)
+    {
         var leftAlone = files.FindAll(file =>
             HasNodeName(file) && changes.GetValueOrDefault(file.Name, FileOrigin.Own) != FileOrigin.Own
         );
@@ -204,8 +249,8 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
-    /// Makes sure that no restore takes this node's next files and a foreign one for one history. A plain folder gets
-    /// headers with a branch name for that. Any other store is refused.
+    /// Makes sure that no restore mixes this node's next files with a foreign one. An exclusive store is refused. In a
+    /// plain folder, the next files get a branch name in their headers, by which a restore tells them apart.
     /// </summary>
     /// <param name="foreign">The newest foreign file that looks like this node's; null for none.</param>
     private void KeepApartFrom(ArchivedFile? foreign)

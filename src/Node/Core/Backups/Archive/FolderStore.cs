@@ -5,8 +5,12 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// Backups in a folder. Clear files are stored in the folder itself, and their headers name their history. A node
-/// can't read an encrypted file, so those are stored in a subfolder that is named after the history.
+/// Stores scheduled backups in a folder, which several nodes and several histories may share. A history is one epoch of
+/// one cluster. Its name has the cluster id, but a file's name does not, so the history is found in one of two ways:
+/// <code>
+/// FOLDER/FILE               not encrypted: the file's header names its history
+/// FOLDER/HISTORY/FILE.age   encrypted: a node can't read the header, so the subfolder names the history
+/// </code>
 /// </summary>
 /// <param name="folder">The folder.</param>
 /// <param name="identities">
@@ -17,6 +21,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     /// <summary>The history of a file whose header was not read, or could not be.</summary>
     private const string UnknownHistory = "";
 
+    /// <summary>How often the folder is listed at most, if files vanish during the listing.</summary>
     private const int MaxListings = 3;
 
     /// <inheritdoc/>
@@ -153,38 +158,22 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     private List<ArchivedFile> ListOnce(string? history)
     {
         var root = new DirectoryInfo(folder);
-        // Files directly in the folder need their headers read to know their history. Encrypted ones don't if the
-        // folder is itself named after a history, as when the user names one subfolder.
-        var unplaced = FilesIn(root, UnknownHistory)
-            .Where(file => !file.IsEncrypted || (identities is not null && !ArchivedFile.IsHistoryName(root.Name)))
-            .ToList();
-        var files = root.EnumerateDirectories()
-            .Append(root)
-            .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
-            .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
-            .ToList();
-        var read = unplaced.GroupBy(file => file.Prefix).SelectMany(WithHistories).ToList();
+        var looseFiles = ListLooseFiles(root);
+        var files = ListHistoryFolders(root, history);
 
-        // A file with an unreadable header may be of any history that fits its name. Each of those gets it, so that a
-        // restore reports the damage or the missing key, and does not end before that file.
-        var histories = files
-            .Concat(read)
-            .Select(file => file.History)
-            .Where(name => name != UnknownHistory)
-            .ToHashSet();
-        var placed = read.SelectMany(file =>
-            file.History == UnknownHistory
-                ? histories.Where(file.MayBeOf).Select(name => file with { History = name })
-                : [file]
-        );
+        // The loose files get their histories from their headers. Each prefix is that of one node's file names.
+        var identified = looseFiles.GroupBy(file => file.Prefix).SelectMany(WithHistories).ToList();
+        var withHistories = GiveUnreadableFilesHistories(identified, filesInSubfolders: files);
+
+        // Several clusters may have used the same history name. The history ids in the headers tell them apart.
         files.AddRange(
-            placed
+            withHistories
                 .GroupBy(file => file.History)
-                .SelectMany(same => HistoryIds.Assign([.. same], file => WithHistoryOfHeader(file).HistoryId))
+                .SelectMany(sameName => HistoryIds.Assign([.. sameName], file => WithHistoryOfHeader(file).HistoryId))
         );
 
-        // Otherwise a folder of encrypted files would seem to have no backups.
-        if (files.Count == 0 && unplaced.Find(file => file.IsEncrypted) is { } unread)
+        // Without this error, a folder of encrypted files would seem to have no backups.
+        if (files.Count == 0 && looseFiles.Find(file => file.IsEncrypted) is { } unread)
         {
             throw new BackupException(
                 $"{unread.Address} is encrypted and not in its history's subfolder, so only its key shows what it "
@@ -194,6 +183,48 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         }
 
         return files;
+    }
+
+    /// <summary>
+    /// Lists the loose files: those directly in the folder, whose history only their header shows. Encrypted ones are
+    /// left out if no keys were given, or if the folder is itself that of a history.
+    /// </summary>
+    private List<ArchivedFile> ListLooseFiles(DirectoryInfo root)
+    {
+        var includesEncrypted = identities is not null && !ArchivedFile.IsHistoryName(root.Name);
+        return FilesIn(root, UnknownHistory).Where(file => !file.IsEncrypted || includesEncrypted).ToList();
+    }
+
+    /// <summary>
+    /// Lists the files whose folder names their history. That may be the root itself, if the user has named the
+    /// subfolder of one history. Only its encrypted files count then, because the others are loose files.
+    /// </summary>
+    private static List<ArchivedFile> ListHistoryFolders(DirectoryInfo root, string? history) =>
+        root.EnumerateDirectories()
+            .Append(root)
+            .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
+            .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
+            .ToList();
+
+    /// <summary>
+    /// Returns the loose files, with each one of unknown history repeated for every known history that fits its name.
+    /// A restore then reports the damage or the missing key, instead of silently ending before that file.
+    /// </summary>
+    private static IEnumerable<ArchivedFile> GiveUnreadableFilesHistories(
+        List<ArchivedFile> looseFiles,
+        List<ArchivedFile> filesInSubfolders
+    )
+    {
+        var histories = filesInSubfolders
+            .Concat(looseFiles)
+            .Select(file => file.History)
+            .Where(name => name != UnknownHistory)
+            .ToHashSet();
+        return looseFiles.SelectMany(file =>
+            file.History == UnknownHistory
+                ? histories.Where(file.MayBeOf).Select(name => file with { History = name })
+                : [file]
+        );
     }
 
     private void CreateSubfolder(string path)
@@ -215,8 +246,9 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
             .OfType<ArchivedFile>();
 
     /// <summary>
-    /// Finds the history of files with one prefix. Usually the full backups are all of one history. Then the
-    /// other files belong to it too: their headers are not read, and a damaged one can't hide from a restore.
+    /// Finds the histories of one node's loose files. Usually its full backups are all of one history. Then all its
+    /// files get that history, even damaged ones, so that a restore reports those. This also saves reading the headers
+    /// of the segments, the many small files with the revisions between two backups.
     /// </summary>
     private IEnumerable<ArchivedFile> WithHistories(IEnumerable<ArchivedFile> files)
     {
@@ -234,6 +266,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return backups.Concat(segments.Select(WithHistoryOfHeader));
     }
 
+    /// <summary>Fills in what a file's header says of its history, or marks the file as unreadable.</summary>
     private ArchivedFile WithHistoryOfHeader(ArchivedFile file)
     {
         try

@@ -1,8 +1,17 @@
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// Tells apart the files of clusters that share a folder and a history's name, because one has started again on empty
-/// disks or on old copies of them. Their headers have different history ids, or different branches.
+/// Tells apart the backups of clusters that have written into one folder under the same history name (cluster name,
+/// cluster id and epoch). A restore must not mix them. There are two cases:
+/// <list type="bullet">
+/// <item>
+/// A cluster starts again on empty disks. It draws a new random history id, which is in the headers of its backups.
+/// </item>
+/// <item>
+/// A cluster starts again on old copies of its disks. It has the same history id, so a node that notices this writes a
+/// branch name into its headers. That name then serves as the id.
+/// </item>
+/// </list>
 /// </summary>
 internal static class HistoryIds
 {
@@ -25,26 +34,27 @@ internal static class HistoryIds
         var ids = files.Where(file => file.IsFull).Select(file => file.HistoryId).OfType<string>().ToHashSet();
         if (ids.Count <= 1)
         {
-            // No further header must be read, and a foreign increment stays in the chain, where a restore reports it.
+            // The usual case: all full backups are of one cluster, so the other headers are not read. If an increment
+            // is of another cluster after all, the restore reports that.
             return files.Select(file => file with { HistoryId = ids.FirstOrDefault() });
         }
 
         // The loop goes from the newest file to the oldest, so the files that follow one already have their ids.
         var assigned = new List<ArchivedFile>();
+
+        // For each node, by the prefix of its file names: its file that was handled last.
         var nextOfNode = new Dictionary<string, ArchivedFile>();
         foreach (var file in files.OrderByDescending(file => file.CreatedAt))
         {
             var id = file.HistoryId ?? readId(file);
-
-            // The history's name contains the cluster id, which is the id of a file from before one was drawn.
-            var hasNoDrawnId = id is null || file.History.Contains(id, StringComparison.Ordinal);
-            if (hasNoDrawnId || (IsBranch(id) && file.Revision == 0))
+            if (NeedsIdOfLaterFile(file, id))
             {
-                // A new cluster may make backups before it draws its id. Such a file goes with the one that builds on
-                // it. An empty one goes with whatever follows it.
-                var next = nextOfNode.GetValueOrDefault(file.Prefix);
-                var follower = next?.Since <= file.Revision ? next : null;
-                id = (follower ?? (file.Revision == 0 ? assigned.LastOrDefault() : null))?.HistoryId ?? id;
+                var laterFile = FindLaterFile(
+                    file,
+                    nextOfNode.GetValueOrDefault(file.Prefix),
+                    assigned.LastOrDefault()
+                );
+                id = laterFile?.HistoryId ?? id;
             }
 
             assigned.Add(file with { HistoryId = id });
@@ -52,5 +62,31 @@ internal static class HistoryIds
         }
 
         return assigned;
+    }
+
+    /// <summary>
+    /// Whether a file's own id does not show which cluster it belongs to. A new cluster may make backups before it has
+    /// drawn its history id, and before it has any revision.
+    /// </summary>
+    private static bool NeedsIdOfLaterFile(ArchivedFile file, string? id)
+    {
+        // Without a drawn id, the file has the cluster id instead, and that is a part of the history's name.
+        var hasNoDrawnId = id is null || file.History.Contains(id, StringComparison.Ordinal);
+        var isEmptyBranch = IsBranch(id) && file.Revision == 0;
+        return hasNoDrawnId || isEmptyBranch;
+    }
+
+    /// <summary>
+    /// The later file whose id a file takes: its node's next file, if that builds on it. Otherwise a file without any
+    /// revision goes with the next file of any node, and other files go with none.
+    /// </summary>
+    private static ArchivedFile? FindLaterFile(ArchivedFile file, ArchivedFile? nextOfNode, ArchivedFile? nextOfAnyNode)
+    {
+        if (nextOfNode?.Since <= file.Revision)
+        {
+            return nextOfNode;
+        }
+
+        return file.Revision == 0 ? nextOfAnyNode : null;
     }
 }

@@ -4,6 +4,10 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// Where scheduled backups are stored: a folder or a bucket. Thread-safe. Every failure is an
 /// <see cref="IOException"/> or an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
+/// <remarks>
+/// The files are grouped by history, which is one epoch of one cluster, and has a name of the form
+/// <c>CLUSTER-CLUSTERID-eEPOCH</c>. A marker is an empty file whose name says which cluster writes those files.
+/// </remarks>
 internal interface IBackupStore : IDisposable
 {
     /// <summary>The folder's path, or the bucket's URL.</summary>
@@ -29,7 +33,7 @@ internal interface IBackupStore : IDisposable
     /// <summary>Deletes a file, if it exists.</summary>
     Task DeleteAsync(ArchivedFile file, CancellationToken token);
 
-    /// <summary>Lists the names of a history's <see cref="OwnerMarker"/> files.</summary>
+    /// <summary>Lists the names of a history's markers.</summary>
     Task<List<string>> ListMarkersAsync(string history, CancellationToken token);
 
     /// <summary>Stores a marker. Several nodes may do that at once.</summary>

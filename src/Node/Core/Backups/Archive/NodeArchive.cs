@@ -8,8 +8,10 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// One node's access to its folder or bucket, shared by <see cref="BackupScheduler"/> and
-/// <see cref="SegmentArchiver"/>. It lists, encrypts, stores and removes files, and maintains the ledger.
+/// One node's access to the folder or bucket of its scheduled backups. It lists, encrypts, stores and removes files,
+/// and records in its <see cref="Ledger"/> what the node has there. Two tasks use it at once: the
+/// <see cref="BackupScheduler"/> for full backups and increments, and the <see cref="SegmentArchiver"/> for the small
+/// files in between.
 /// </summary>
 /// <param name="source">Has the node's name and its history.</param>
 /// <param name="store">The folder or bucket.</param>
@@ -42,6 +44,8 @@ internal sealed partial class NodeArchive(
     private static readonly TimeSpan _readIndexTimeout = TimeSpan.FromSeconds(30);
 
     private readonly BackupOwner _owner = source.Owner;
+
+    // The names of the files that are being written now (a set), and of those whose upload has failed.
     private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
     private readonly ConcurrentQueue<string> _failedUploads = [];
     private volatile bool _wasListed;
@@ -55,16 +59,18 @@ internal sealed partial class NodeArchive(
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
     public bool IsWritable => _wasListed && !ownership.IsRefused;
 
-    /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
+    /// <summary>Whether the store still lacks the marker file that reserves it for this cluster.</summary>
     public bool LacksMarker => ownership.LacksMarker;
 
     /// <summary>
-    /// Whether <see cref="RefreshAsync"/> would write the marker. That waits until the history id is final.
+    /// Whether <see cref="RefreshAsync"/> would write the marker now. The marker's name has the cluster's random
+    /// history id, so a new cluster must first have agreed on that.
     /// </summary>
     public bool CanWriteMarker => ownership.CanWriteMarker;
 
     /// <summary>
-    /// Whether a later attempt may succeed after this failure. A failure of the node's own store ends the node.
+    /// Whether a later attempt may succeed after this failure. A failure of the node's own rows, other than a full
+    /// disk, also ends the node here.
     /// </summary>
     public bool CanRetry(Exception failure)
     {
@@ -85,9 +91,10 @@ internal sealed partial class NodeArchive(
         await store
             .PrepareAsync(_owner, file => file.Prefix == _owner.Prefix && !_beingWritten.ContainsKey(file.Name), token)
             .ConfigureAwait(false);
-        var archived = Ledger.ArchivedRevision;
+        var archivedBefore = Ledger.ArchivedRevision;
         Ledger.BeginListing();
         var listed = await store.ListAsync(_owner.History, token).ConfigureAwait(false);
+
         // Some servers list an object of which they have only a part, during its upload or after that has failed.
         var files = ArchivedFile.InOrder(
             listed.Where(file => !file.IsUnreadable && !_beingWritten.ContainsKey(file.Name))
@@ -95,14 +102,12 @@ internal sealed partial class NodeArchive(
         var failedUploads = _failedUploads.ToHashSet();
         var partial = files.FindAll(file => failedUploads.Contains(file.Name));
         files.RemoveAll(file => failedUploads.Contains(file.Name));
+
+        // Leave out the files that may be of another cluster. Of the rest, the ledger gets those that this node wrote.
         files = await ownership.SelectOwnAsync(files, WaitForReadIndexAsync, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
         _wasListed = true;
-        if (schedule.IsExclusive && archived is { } before && (Ledger.ArchivedRevision is not { } now || now < before))
-        {
-            LogLost(log, Location, before);
-        }
-
+        WarnIfFilesVanished(archivedBefore);
         await RemoveAsync(partial, token).ConfigureAwait(false);
         return files;
     }
@@ -113,6 +118,8 @@ internal sealed partial class NodeArchive(
     {
         var name = PreparedBackup.NameOf(backup.Header, isEncrypted: recipients is not null);
         var address = store.AddressOf(_owner.History, name);
+
+        // Record the file as this node's before it exists, so that the node still knows it after a crash.
         ownership.Claim(name);
         _beingWritten[name] = true;
         try
@@ -208,6 +215,20 @@ internal sealed partial class NodeArchive(
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             throw new IOException("this replica lacks what the leader has, and did not catch up in time");
+        }
+    }
+
+    /// <summary>Warns if a reserved store no longer restores the revision that it did before a listing.</summary>
+    private void WarnIfFilesVanished(long? archivedBefore)
+    {
+        if (!schedule.IsExclusive || archivedBefore is not { } before)
+        {
+            return;
+        }
+
+        if (Ledger.ArchivedRevision is not { } now || now < before)
+        {
+            LogLost(log, Location, before);
         }
     }
 

@@ -3,9 +3,10 @@ using System.Globalization;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// An empty file in a history's folder, whose name has the history id of the cluster that writes there. A cluster that
-/// starts again on empty disks has the same cluster id, but another history id. A node can't find that in the backups
-/// themselves, because it may lack the key or the permission to read them.
+/// Names the marker: an empty file in a folder or bucket of backups that says which cluster writes there. A cluster
+/// that starts again on empty disks has the same cluster id and epoch, and must not build on the earlier backups or
+/// remove them. It does draw a new random history id, so the marker's name has that id. The backups have it too, but a
+/// node may lack the key or the permission to read them.
 /// </summary>
 internal static class OwnerMarker
 {

@@ -4,13 +4,15 @@ using RaftCluster.Node.Platform.Faults;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// The background task that saves new revisions as segments. It runs beside <see cref="BackupScheduler"/>, so a long
-/// full backup does not delay it.
+/// The background task that saves new revisions as segments: small, frequent backup files, which limit how much a
+/// restore loses. A segment builds on a full backup or on an earlier file. Full backups and listings are the job of the
+/// <see cref="BackupScheduler"/>, which this task wakes when it needs one. The two run side by side, so that a long
+/// full backup does not delay the segments.
 /// </summary>
 /// <param name="source">Prepares the segments, and has the status.</param>
 /// <param name="archive">Stores them.</param>
 /// <param name="schedule">The interval and the encryption.</param>
-/// <param name="wakeScheduler">Has the scheduler check whether a full backup is needed.</param>
+/// <param name="wakeScheduler">Makes the scheduler list the files, and make a full backup if one is needed.</param>
 /// <param name="time">The clock.</param>
 /// <param name="log">The log.</param>
 internal sealed partial class SegmentArchiver(
@@ -31,6 +33,8 @@ internal sealed partial class SegmentArchiver(
         using var timer = new PeriodicTimer(schedule.ArchiveEvery!.Value, time);
         while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
         {
+            // The archive is writable once it was listed, unless it is another cluster's. The marker, which reserves it
+            // for this cluster, is written by the scheduler's next listing.
             if (archive.IsWritable && archive.CanWriteMarker)
             {
                 wakeScheduler();
@@ -38,7 +42,7 @@ internal sealed partial class SegmentArchiver(
 
             if (archive.IsWritable)
             {
-                await StepAsync(token).ConfigureAwait(false);
+                await SaveAndReportAsync(token).ConfigureAwait(false);
             }
         }
     }
@@ -65,26 +69,28 @@ internal sealed partial class SegmentArchiver(
         }
     }
 
-    private async Task StepAsync(CancellationToken token)
+    /// <summary>Saves one segment, and updates the status. It logs when failures start and when they end.</summary>
+    private async Task SaveAndReportAsync(CancellationToken token)
     {
         var before = source.Report!.Segments!;
         var startedAt = time.GetTimestamp();
-        long? needed = null;
+        long? neededRevision = null;
         string? error = null;
         try
         {
-            needed = await SaveSegmentAsync(token).ConfigureAwait(false);
+            neededRevision = await SaveSegmentAsync(token).ConfigureAwait(false);
         }
         catch (Exception failed) when (archive.CanRetry(failed))
         {
             error = OneLine.Of(failed);
         }
 
+        // If the files now reach the needed revision, the archive has everything from before this attempt.
         var archived = archive.Ledger.ArchivedRevision;
         var after = before with
         {
             ArchivedRevision = archived,
-            CaughtUpAt = archived >= needed ? startedAt : before.CaughtUpAt,
+            CaughtUpAt = archived >= neededRevision ? startedAt : before.CaughtUpAt,
             Error = error,
         };
         source.UpdateReport(report => report with { Segments = after });
@@ -106,6 +112,7 @@ internal sealed partial class SegmentArchiver(
         }
     }
 
+    /// <summary>Waits until this replica has all acknowledged writes, and saves them.</summary>
     /// <returns>The revision that the archive needs to have every write acknowledged before this call.</returns>
     private async Task<long> SaveSegmentAsync(CancellationToken token)
     {
@@ -115,6 +122,7 @@ internal sealed partial class SegmentArchiver(
         return await SaveChangesAsync(caughtUpAt, token).ConfigureAwait(false);
     }
 
+    /// <summary>Saves a segment, if this replica has applied anything that the archive lacks.</summary>
     /// <returns>The revision that this replica had at the call.</returns>
     private async Task<long> SaveChangesAsync(DateTimeOffset caughtUpAt, CancellationToken token)
     {
@@ -126,10 +134,12 @@ internal sealed partial class SegmentArchiver(
             return revision;
         }
 
-        // Some entries make no revision, such as those that settle a subscription's events.
+        // Compare the log index too, because some entries make no revision, such as a subscription's progress.
         var hasChanges = since < revision || !archive.Ledger.HasEntry(source.Index);
         using var segment = hasChanges ? source.PrepareSegment(since, caughtUpAt) : null;
-        // The keys are read after the view is taken. So no revision after a full backup with new keys has old ones.
+
+        // Read the keys only now that the segment's revisions are fixed. Otherwise a revision that is newer than a full
+        // backup with new keys could still be encrypted to the old ones.
         var recipients = ReadRecipients();
         if (segment is not null)
         {
@@ -139,6 +149,10 @@ internal sealed partial class SegmentArchiver(
         return revision;
     }
 
+    /// <summary>
+    /// Reads the public keys to encrypt to; null without encryption. New keys need a new full backup, so those wake the
+    /// scheduler.
+    /// </summary>
     private AgeRecipients? ReadRecipients()
     {
         var recipients = schedule.Encryption?.ReadRecipients();

@@ -20,7 +20,8 @@ internal sealed class S3Connection : IDisposable
 
     private const int MaxAttempts = 4;
 
-    // The last bytes of an upload leave the socket's buffer unseen. These two values bound the time for that.
+    // The last bytes of an upload wait in the socket's buffer, where their progress can't be seen. So an upload's
+    // timeout is longer, by the time that this many bytes take at this rate.
     private const int MaxBufferedBytes = 4 << 20;
     private const int MinBytesPerSecond = 32 << 10;
 

@@ -1,0 +1,114 @@
+using System.Globalization;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>Prints what <c>raftcluster-node backup restore</c> has done, and what the operator must do next.</summary>
+/// <param name="restore">What was requested.</param>
+/// <param name="chain">The backups that were read.</param>
+/// <param name="restored">
+/// The result. Its <c>RaisedTo</c> is the revision at which the new cluster continues, if that was raised above all
+/// revisions of the old cluster, as etcd's clients need it. Otherwise it is null.
+/// </param>
+internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Restored restored)
+{
+    /// <summary>
+    /// Warns about tables without a leader. Their rows are not in the log's history, so they come from one backup file,
+    /// as they were when it was made, whatever revision is restored.
+    /// </summary>
+    public void WarnOfLeaderlessTables(TextWriter error)
+    {
+        foreach (var table in restored.Leaderless.Where(table => table.File is null))
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it"
+            );
+        }
+
+        foreach (var table in restored.Leaderless.Where(table => table.MayLackColumns))
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table.Name} has no leader, so its rows are from after that revision: if a column "
+                    + "was dropped in between, later rows show null in it. Leave out the later files to avoid that"
+            );
+        }
+
+        // These are the placed tables whose rows were left out.
+        foreach (var table in restored.PostponedTables)
+        {
+            error.WriteLine(
+                $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
+                    + $"'raftctl table placement {table} --wait', and then "
+                    + $"'raftctl backup load {chain.Backups[^1].Input.Name}'"
+            );
+        }
+    }
+
+    /// <summary>Prints the result as one line of JSON.</summary>
+    public void PrintJson(TextWriter output)
+    {
+        var (position, identity, raisedTo) = restored;
+        var data = Path.GetFullPath(restore.Data);
+        output.WriteLine(
+            OfflineJson.Write(json =>
+            {
+                json.WriteString("data", data);
+                json.WriteString("node", identity.Node);
+                json.WriteString("cluster", identity.Cluster);
+                json.WriteString("clusterId", identity.ClusterId);
+                json.WriteNumber("epoch", identity.Epoch);
+                OfflineJson.Write(json, position);
+                VerifiedBackup.Write(json, restored.Leaderless);
+                if (raisedTo is { } revision)
+                {
+                    json.WriteNumber("raisedTo", revision);
+                }
+            })
+        );
+    }
+
+    /// <summary>Prints the result for people, with the commands that start the new cluster.</summary>
+    public void PrintText(TextWriter output)
+    {
+        var (position, identity, raisedTo) = restored;
+        var data = Path.GetFullPath(restore.Data);
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"
+            )
+        );
+        VerifiedBackup.Print(output, restored.Leaderless);
+        if (raisedTo is { } raised)
+        {
+            output.WriteLine(RevisionRaise.Describe(raised));
+        }
+        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
+        {
+            // Without a raise, an old state version lets the new cluster reuse the old one's fences and lease ids.
+            output.WriteLine(RevisionRaise.IdReuseWarning);
+        }
+
+        // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may
+        // have come later.
+        if (raisedTo is null && restore.RaisesRevision is null)
+        {
+            output.WriteLine(RevisionRaise.NoEtcdClients);
+        }
+
+        output.WriteLine(
+            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: "
+                + $"session tokens and feed"
+        );
+        output.WriteLine("cursors of the cluster that was backed up are rejected there");
+        output.WriteLine(
+            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} "
+                + $"--peer {identity.Peer}"
+        );
+        output.WriteLine(
+            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
+                + $"{identity.Http}"
+        );
+    }
+}
