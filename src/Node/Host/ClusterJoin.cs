@@ -119,18 +119,17 @@ internal static partial class ClusterJoin
 
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {
-        var identity = NodeIdentity.Of(
-            options with
-            {
-                Cluster = members.Cluster,
-                ClusterId = members.Id!.Value,
-                Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
-            }
-        ) with
+        var optionsOfCluster = options with
+        {
+            Cluster = members.Cluster,
+            ClusterId = members.Id!.Value,
+            Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
+        };
+        var identity = NodeIdentity.Of(optionsOfCluster) with
         {
             Epoch = members.Epoch,
-            // MadeWith limits the first state version of a new cluster. An older release may have begun this one, so
-            // this node's version must not count.
+            // A founding node records its release's state version here, and the new cluster starts with at most that.
+            // This node joins a cluster that an older release may have founded, so it records none.
             MadeWith = null,
         };
         if (options.Specified.Cluster && options.Cluster != members.Cluster)

@@ -21,7 +21,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
-/// <content>The last stage of startup, the API. Tests also run it on a scripted consensus layer.</content>
+/// <content>
+/// <see cref="NodeHost"/> builds and runs a node. This part is its last stage, the API: it creates the services that
+/// requests use, lets the features register theirs, opens the HTTP port, and starts the links to other sites and the
+/// features. It is static, so that tests can run it on a scripted consensus layer.
+/// </content>
 internal sealed partial class NodeHost
 {
     /// <summary>Builds the services that handle requests, and starts listening.</summary>
@@ -74,7 +78,7 @@ internal sealed partial class NodeHost
             IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
-        // feeds.Dropped retains just-compacted history for readers that kept up.
+        // After a compaction, the hub briefly keeps the dropped history for its readers, unless the disk is low.
         feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
@@ -154,19 +158,7 @@ internal sealed partial class NodeHost
                     connections.Http,
                     options.Security.Certificates?.ForClients
                 );
-            var site = new LocalSite(
-                consensus,
-                store,
-                api.Definitions,
-                time,
-                (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight)
-            )
-            {
-                Transfers = budgets.SiteTransfers,
-                IsKeptAlive = leases.IsKeptAlive,
-                IsDiskLow = () => DiskSpaceChecks.IsLow(api),
-            };
-            api.Sites = new SiteService(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
+            api.Sites = StartSites(api, consensus, leases, logging);
             leases.WaitForSiteId = api.Sites.WaitForIdentityAsync;
             foreach (var feature in api.Features)
             {
@@ -183,6 +175,29 @@ internal sealed partial class NodeHost
             ending.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Starts the service that replicates shared tables with other clusters (sites).</summary>
+    private static SiteService StartSites(
+        Http.HttpServices api,
+        IConsensus consensus,
+        LeaseService leases,
+        ILoggerFactory logging
+    )
+    {
+        var site = new LocalSite(
+            consensus,
+            api.Store,
+            api.Definitions,
+            api.Time,
+            (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight)
+        )
+        {
+            Transfers = api.Budgets.SiteTransfers,
+            IsKeptAlive = leases.IsKeptAlive,
+            IsDiskLow = () => DiskSpaceChecks.IsLow(api),
+        };
+        return new SiteService(site, api.Options, logging.CreateLogger("RaftCluster.Node.Sites"));
     }
 
     private static void AddMetrics(Http.HttpServices api, NodeConnections connections)

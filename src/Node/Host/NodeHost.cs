@@ -28,6 +28,10 @@ namespace RaftCluster.Node.Host;
 /// order. Each stage runs the next inside its <c>using</c>s, so the components stop in reverse order, whichever stage
 /// fails.
 /// </summary>
+/// <remarks>
+/// The stages are <see cref="RunAsync"/>, <see cref="RunWithStorageAsync"/> and <see cref="ServeAsync"/>. Each returns
+/// a <see cref="StartFault"/>, the exit code and message with which the process ends, or null after a clean stop.
+/// </remarks>
 internal sealed partial class NodeHost(
     NodeOptions options,
     DataFolder folder,
@@ -148,20 +152,7 @@ internal sealed partial class NodeHost(
                 time,
                 plan
             );
-            await using var leaderless = new LeaderlessNode(
-                LeaderlessOptions.Of(options, folder.Path, space) with
-                {
-                    RecordMemory = connections.Budgets.LeaderlessRecords,
-                    QueueMemory = connections.Budgets.ReplicaQueues,
-                    Epoch = folder.Identity.Epoch,
-                    Log = new PlacementLog(consensus),
-                    CatchUp = new PlacementLog(consensus).CatchUpAsync,
-                },
-                consensus.ReplicaNodes,
-                store,
-                consensus.Clock,
-                logging.CreateLogger("RaftCluster.Node.Leaderless")
-            );
+            await using var leaderless = CreateLeaderlessNode(store, space, consensus, connections);
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint,
                 consensus.ServePeerAsync,
@@ -208,18 +199,7 @@ internal sealed partial class NodeHost(
                 diskSpace: space.PollNow,
                 budget: space.Budget
             );
-            await using var backupScheduler = backupStore is not null
-                ? new BackupScheduler(
-                    backups,
-                    backupStore,
-                    ScheduledBackups.ScheduleOf(options, folder.Path),
-                    folder.Path,
-                    consensus,
-                    audit,
-                    consensus.Clock,
-                    logging.CreateLogger("RaftCluster.Node.Backups")
-                )
-                : null;
+            await using var backupScheduler = StartScheduledBackups(backups, consensus, audit);
             LogServing(
                 log,
                 options.Node,
@@ -242,19 +222,55 @@ internal sealed partial class NodeHost(
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
-        catch (Exception bindError)
-            when (bindError
-                    is SocketException
-                        or IOException { InnerException: InvalidOperationException or SocketException }
-            )
+        catch (Exception bindError) when (IsBindError(bindError))
         {
-            // Kestrel wraps a failure to bind a port in an IOException.
             return new StartFault(
                 ExitCode.Address,
                 $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}"
             );
         }
     }
+
+    // Kestrel wraps a failure to bind a port in an IOException.
+    private static bool IsBindError(Exception error) =>
+        error is SocketException or IOException { InnerException: InvalidOperationException or SocketException };
+
+    /// <summary>Creates the part of the node that stores and serves tables without a leader.</summary>
+    private LeaderlessNode CreateLeaderlessNode(
+        RowStore store,
+        NodeSpace space,
+        ConsensusNode consensus,
+        NodeConnections connections
+    ) =>
+        new LeaderlessNode(
+            LeaderlessOptions.Of(options, folder.Path, space) with
+            {
+                RecordMemory = connections.Budgets.LeaderlessRecords,
+                QueueMemory = connections.Budgets.ReplicaQueues,
+                Epoch = folder.Identity.Epoch,
+                Log = new PlacementLog(consensus),
+                CatchUp = new PlacementLog(consensus).CatchUpAsync,
+            },
+            consensus.ReplicaNodes,
+            store,
+            consensus.Clock,
+            logging.CreateLogger("RaftCluster.Node.Leaderless")
+        );
+
+    /// <returns>Null if the options name no folder or bucket for backups.</returns>
+    private BackupScheduler? StartScheduledBackups(BackupSource backups, ConsensusNode consensus, AuditLog audit) =>
+        backupStore is not null
+            ? new BackupScheduler(
+                backups,
+                backupStore,
+                ScheduledBackups.ScheduleOf(options, folder.Path),
+                folder.Path,
+                consensus,
+                audit,
+                consensus.Clock,
+                logging.CreateLogger("RaftCluster.Node.Backups")
+            )
+            : null;
 
     private async Task<StartFault?> RecordStartAsync(AuditLog audit)
     {

@@ -72,14 +72,7 @@ internal static partial class NodeProcess
         {
             if (fault is null && folder is not null)
             {
-                if (folder.IsOpenToOthers)
-                {
-                    LogOption(
-                        log,
-                        $"every user of this machine can enter {folder.Path}, and all rows are in it: "
-                            + $"'chmod o= {folder.Path}' by its owner ends that"
-                    );
-                }
+                WarnIfOpenToOthers(folder, log);
 
                 // A folder that is still new after ClaimAsync means that the node was stopped while it waited to join.
                 fault = await ClaimAsync(options, folder, stop, log, time);
@@ -125,41 +118,60 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
-        // There is nothing to join: the folder has a cluster already, or the node starts a new one.
-        if (!folder.IsNew || options.Join is null)
+        if (folder.IsNew && options.Join is not null)
         {
-            if (folder.Claim(NodeIdentity.Of(options), options.Specified) is { } fault)
-            {
-                return fault;
-            }
-
-            // With --join and no list of members, check that the folder belongs to the cluster at that address.
-            var hasOnlyJoin = options.Join is not null && options.Members.IsEmpty;
-            return hasOnlyJoin ? await ClusterJoin.CheckAsync(options, folder) : null;
+            return await JoinOrFoundAsync(options, folder, stop, log, time);
         }
 
+        // There is nothing to join: the folder has a cluster already, or the node starts a new one.
+        if (folder.Claim(NodeIdentity.Of(options), options.Specified) is { } fault)
+        {
+            return fault;
+        }
+
+        // With --join and no list of members, check that the folder belongs to the cluster at that address.
+        var hasOnlyJoin = options.Join is not null && options.Members.IsEmpty;
+        return hasOnlyJoin ? await ClusterJoin.CheckAsync(options, folder) : null;
+    }
+
+    /// <summary>
+    /// Claims a new folder of a node with <c>--join</c>. One that also has <c>--members</c> is an initial member: it
+    /// joins only if the cluster exists already, and otherwise helps to found it.
+    /// </summary>
+    private static async Task<StartFault?> JoinOrFoundAsync(
+        NodeOptions options,
+        DataFolder folder,
+        StopSignal stop,
+        ILogger log,
+        TimeProvider time
+    )
+    {
         try
         {
-            // A new folder with --join. An initial member joins only if the cluster exists already; otherwise it helps
-            // to start it.
             var joinUrl = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
-            return joinUrl is not null
-                ? await ClusterJoin.RunAsync(
-                    options with
-                    {
-                        Join = joinUrl,
-                        Members = [],
-                    },
-                    folder,
-                    time,
-                    log,
-                    stop.Token
-                )
-                : folder.Claim(NodeIdentity.Of(options), options.Specified);
+            if (joinUrl is null)
+            {
+                return folder.Claim(NodeIdentity.Of(options), options.Specified);
+            }
+
+            var joining = options with { Join = joinUrl, Members = [] };
+            return await ClusterJoin.RunAsync(joining, folder, time, log, stop.Token);
         }
         catch (OperationCanceledException)
         {
             return null;
+        }
+    }
+
+    private static void WarnIfOpenToOthers(DataFolder folder, ILogger log)
+    {
+        if (folder.IsOpenToOthers)
+        {
+            LogOption(
+                log,
+                $"every user of this machine can enter {folder.Path}, and all rows are in it: "
+                    + $"'chmod o= {folder.Path}' by its owner ends that"
+            );
         }
     }
 

@@ -51,13 +51,13 @@ FailStop.OnBrokenInvariants();
 switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
 {
     // For --help or --version.
-    case OptionsResult.Information asked:
-        Console.Out.WriteLine(asked.Text);
+    case OptionsResult.Information information:
+        Console.Out.WriteLine(information.Text);
         return ExitCode.Ok;
-    case OptionsResult.Valid sound:
-        return await NodeProcess.RunAsync(sound.Options, TimeProvider.System);
-    case OptionsResult.Invalid faulty:
-        foreach (var fault in faulty.Errors)
+    case OptionsResult.Valid valid:
+        return await NodeProcess.RunAsync(valid.Options, TimeProvider.System);
+    case OptionsResult.Invalid invalid:
+        foreach (var fault in invalid.Errors)
         {
             Console.Error.WriteLine($"raftcluster-node: {fault}");
         }

@@ -12,71 +12,16 @@ internal static partial class StartChecks
     /// Why the membership forbids the start: the node was removed, its state version is too old, the options name other
     /// members, or there is no node to rebuild from. Null if it may start.
     /// </summary>
-    public static StartFault? MembershipFault(NodeStorage storage, NodeOptions options, DataFolder folder, ILogger log)
-    {
-        var committed = storage.Committed;
-        var newest = storage.Newest.Configuration;
-
-        // The committed configuration lacks this node, so it was removed. But a node that is being rebuilt, or began
-        // with an empty folder (IsNew), replays old entries. It may be at an old removal, after which it was added
-        // again. If it really is removed, the others will report that.
-        var hasCaughtUp = storage.RebuildReason is null && !storage.IsNew;
-        if (hasCaughtUp && committed.Configuration.Find(options.Node) is null)
-        {
-            return new StartFault(
-                ExitCode.Removed,
-                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, "
-                    + $"start it with --join and another data folder than {folder.Path}"
-            );
-        }
-
-        // The cluster uses a newer entry format than this release can apply, as after a downgrade.
-        if (newest.StateVersion > options.StateVersion)
-        {
-            return new StartFault(
-                ExitCode.DataFolder,
-                ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion)
-            );
-        }
-
-        // --members names neither the initial members (options.Members, which by now come from the data folder) nor the
-        // current ones.
-        if (
-            options.SpecifiedMembers is { } specified
-            && !specified.SequenceEqual(options.Members.Select(member => member.Id))
-            && !specified.SequenceEqual(newest.Members.Select(member => member.Id))
-        )
-        {
-            // After a recovery (a later epoch, with one member) the other members were dropped on purpose, so the list
-            // is an error. Otherwise it is merely outdated, and the node starts, because staying down would weaken the
-            // majority.
-            if (folder.Identity.Epoch > 1 && newest.Members.Length == 1 && storage.RebuildReason is null)
-            {
-                return new StartFault(
-                    ExitCode.DataFolder,
-                    $"data folder {folder.Path} has a node of a cluster whose members are {newest}, "
-                        + $"not {string.Join(", ", specified)}: "
-                        + "leave --members out, and change the members with 'raftctl member'"
-                );
-            }
-
-            // With --join the difference is normal, and gets no warning: all nodes may be given the same options, which
-            // name the initial members.
-            if (options.Join is null)
-            {
-                LogOtherMembers(log, options.Node, string.Join(", ", specified), newest.ToString());
-            }
-        }
-
-        // --rebuild discards the data, so it needs another node to get it from. A rebuild that has already started (it
-        // has a reason) may continue.
-        return options.Rebuild && newest.Members.Length == 1 && storage.RebuildReason is null
-            ? new StartFault(
-                ExitCode.Usage,
-                "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows"
-            )
-            : null;
-    }
+    public static StartFault? MembershipFault(
+        NodeStorage storage,
+        NodeOptions options,
+        DataFolder folder,
+        ILogger log
+    ) =>
+        CheckNotRemoved(storage, options, folder)
+        ?? CheckStateVersion(storage.Newest.Configuration, options)
+        ?? CheckMembersOption(storage, options, folder, log)
+        ?? CheckRebuildOption(storage, options);
 
     /// <summary>
     /// Fills in the addresses that were not specified: from this node's entry in the membership, or without one, from
@@ -88,19 +33,26 @@ internal static partial class StartChecks
         NodeIdentity identity
     )
     {
-        var known = newest.Find(options.Node)?.Member;
+        var member = newest.Find(options.Node)?.Member;
         var http = options.Http;
         var peer = options.Peer;
-        // With a membership entry, the body takes its address. Without one, the condition itself parses the identity's
-        // address into the variable; a null result means success.
-        if (!options.Specified.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
+        if (member is not null)
         {
-            http = known?.Url ?? http;
+            http = options.Specified.Http ? http : member.Url;
+            peer = options.Specified.Peer ? peer : member.Peer;
         }
-
-        if (!options.Specified.Peer && (known is not null || Addresses.ReadPeer(identity.Peer, out peer) is null))
+        else
         {
-            peer = known?.Peer ?? peer;
+            // This node wrote the identity's addresses itself, so the parsers' errors are not checked.
+            if (!options.Specified.Http)
+            {
+                _ = Addresses.ReadUrl(identity.Http, out http);
+            }
+
+            if (!options.Specified.Peer)
+            {
+                _ = Addresses.ReadPeer(identity.Peer, out peer);
+            }
         }
 
         return options with
@@ -119,6 +71,88 @@ internal static partial class StartChecks
         Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } error
             ? new StartFault(ExitCode.Usage, error)
             : null;
+
+    private static StartFault? CheckNotRemoved(NodeStorage storage, NodeOptions options, DataFolder folder)
+    {
+        // A node that is being rebuilt, or began with an empty folder, replays old entries. It may be at an old
+        // removal, after which it was added again. If it really is removed, the others will report that.
+        var isCatchingUp = IsBeingRebuilt(storage) || storage.IsNew;
+        var committed = storage.Committed;
+        if (isCatchingUp || committed.Configuration.Find(options.Node) is not null)
+        {
+            return null;
+        }
+
+        return new StartFault(
+            ExitCode.Removed,
+            $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, "
+                + $"start it with --join and another data folder than {folder.Path}"
+        );
+    }
+
+    /// <summary>Checks that this release can apply the cluster's entries. After a downgrade it may not.</summary>
+    private static StartFault? CheckStateVersion(ClusterConfiguration newest, NodeOptions options) =>
+        newest.StateVersion > options.StateVersion
+            ? new StartFault(
+                ExitCode.DataFolder,
+                ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion)
+            )
+            : null;
+
+    /// <summary>Checks that <c>--members</c> names the cluster's initial members, or its current ones.</summary>
+    private static StartFault? CheckMembersOption(
+        NodeStorage storage,
+        NodeOptions options,
+        DataFolder folder,
+        ILogger log
+    )
+    {
+        // By now, options.Members are the initial members from the data folder.
+        var newest = storage.Newest.Configuration;
+        if (
+            options.SpecifiedMembers is not { } specified
+            || specified.SequenceEqual(options.Members.Select(member => member.Id))
+            || specified.SequenceEqual(newest.Members.Select(member => member.Id))
+        )
+        {
+            return null;
+        }
+
+        // A recovery starts a later epoch with one member. It has dropped the others on purpose, so they are an error.
+        var wasRecoveredAlone = folder.Identity.Epoch > 1 && newest.Members.Length == 1 && !IsBeingRebuilt(storage);
+        if (wasRecoveredAlone)
+        {
+            return new StartFault(
+                ExitCode.DataFolder,
+                $"data folder {folder.Path} has a node of a cluster whose members are {newest}, "
+                    + $"not {string.Join(", ", specified)}: "
+                    + "leave --members out, and change the members with 'raftctl member'"
+            );
+        }
+
+        // Otherwise the list is merely outdated. The node starts, because staying down would weaken the majority. With
+        // --join it does not even warn, because all nodes may be given the same options.
+        if (options.Join is null)
+        {
+            LogOtherMembers(log, options.Node, string.Join(", ", specified), newest.ToString());
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// <c>--rebuild</c> discards the data, so it needs another node to get it from. A rebuild that has already started
+    /// may continue.
+    /// </summary>
+    private static StartFault? CheckRebuildOption(NodeStorage storage, NodeOptions options) =>
+        options.Rebuild && storage.Newest.Configuration.Members.Length == 1 && !IsBeingRebuilt(storage)
+            ? new StartFault(
+                ExitCode.Usage,
+                "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows"
+            )
+            : null;
+
+    private static bool IsBeingRebuilt(NodeStorage storage) => storage.RebuildReason is not null;
 
     [LoggerMessage(
         5,

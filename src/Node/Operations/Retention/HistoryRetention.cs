@@ -16,6 +16,10 @@ namespace RaftCluster.Node.Operations.Retention;
 /// The store has four kinds of cleanup. Settling moves the rows of a large range delete into the history. Sweeping
 /// deletes the history below the floor. Reclaiming rewrites files, which is what frees their disk space. Tidying
 /// rewrites the files of a range with many deleted rows, so that lists need not skip those.
+/// <para>
+/// Three loops run: <see cref="ProposeCompactionAsync"/> on the leader, <see cref="SweepAsync"/> for the first three
+/// kinds of cleanup, and <see cref="TidyAsync"/> for the fourth.
+/// </para>
 /// </remarks>
 public sealed partial class HistoryRetention : IAsyncDisposable
 {
@@ -65,14 +69,14 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly DiskBudget _budget;
 
     // The floor up to which old versions were removed.
-    private long _swept = -1;
+    private long _sweptFloor = -1;
 
     // The revision and the floor at the last complete attempt to reclaim space; default if one is needed in any case.
-    private (long Revision, long Floor) _reclaimed;
+    private (long Revision, long Floor) _lastReclaimed;
 
     // The timestamp of the last attempt, and the minimum pause after it, which grows while attempts are incomplete.
     private long _reclaimedAt;
-    private TimeSpan _pause = LowDiskReclaimInterval;
+    private TimeSpan _reclaimPause = LowDiskReclaimInterval;
     private bool _hasWarnedIncomplete;
 
     // Whether settling is making progress. Tidying waits meanwhile, because more rows are about to be removed.
@@ -121,27 +125,27 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             WhileLeading.RunAsync(
                 "history retention",
                 consensus,
-                (_, leadershipEnded) => RunAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded),
+                (_, leadershipEnded) => RepeatAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded),
                 _fail,
                 _stopping.Token
             ),
             BackgroundTasks.RunAsync(
                 "history sweep",
                 OnFailure.Restart,
-                stop => RunAsync(SweepInterval, SweepAsync, stop),
+                stop => RepeatAsync(SweepInterval, SweepAsync, stop),
                 _stopping.Token
             ),
             BackgroundTasks.RunAsync(
                 "store tidying",
                 OnFailure.Restart,
-                stop => RunAsync(IdleInterval, TidyAsync, stop),
+                stop => RepeatAsync(IdleInterval, TidyAsync, stop),
                 _stopping.Token
             )
         );
     }
 
     /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
-    internal long Swept => Volatile.Read(ref _swept);
+    internal long Swept => Volatile.Read(ref _sweptFloor);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -152,7 +156,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     }
 
     /// <summary>Runs an action repeatedly. Each run returns the delay until the next.</summary>
-    private async Task RunAsync(TimeSpan first, Func<ValueTask<TimeSpan>> action, CancellationToken end)
+    private async Task RepeatAsync(TimeSpan first, Func<ValueTask<TimeSpan>> action, CancellationToken end)
     {
         using var timer = new PeriodicTimer(first, _time);
         try
@@ -222,8 +226,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     // nothing is left to remove, reclaim disk space. Returns the delay until the next step.
     private async ValueTask<TimeSpan> SweepAsync()
     {
-        long floor,
-            revision;
+        long floor;
+        long revision;
         using (var view = _store.Read())
         {
             floor = view.OldestRevision;
@@ -231,8 +235,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         // IsSettled means that no range delete has rows left to move.
-        _isSettling &= !_store.IsSettled;
-        if (_store.IsSettled && floor == _swept)
+        if (_store.IsSettled)
+        {
+            _isSettling = false;
+        }
+
+        if (_store.IsSettled && floor == _sweptFloor)
         {
             await ReclaimSpaceAsync(revision, floor);
             return IdleInterval;
@@ -240,33 +248,33 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         // Something is left to remove. The store's calls block on the disk, so they run as separate tasks.
         var diskSpace = _readSpace?.Invoke();
-        var max = diskSpace is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
+        var maxRows = diskSpace is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
         if (!_store.IsSettled)
         {
             // Settling may use neither the reserve nor the working space that rewriting files needs.
             var spareBytes = diskSpace is null ? long.MaxValue : diskSpace.Free - diskSpace.Reserve - diskSpace.Working;
-            var settled = await Task.Run(() => _store.Settle(max, spareBytes, _stopping.Token));
+            var settled = await Task.Run(() => _store.Settle(maxRows, spareBytes, _stopping.Token));
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
-                _reclaimed = default; // There is new space to reclaim.
+                _lastReclaimed = default; // There is new space to reclaim.
                 return SweepInterval;
             }
 
             // Nothing was settled, because the rows do not fit into the free space. Once the floor has passed their
             // delete, they need no copy in the history. The other steps continue meanwhile.
-            if (floor == _swept)
+            if (floor == _sweptFloor)
             {
                 await ReclaimSpaceAsync(revision, floor);
                 return IdleInterval;
             }
         }
 
-        var removed = await Task.Run(() => _store.SweepHistory(max, _stopping.Token));
+        var removed = await Task.Run(() => _store.SweepHistory(maxRows, _stopping.Token));
         // A step that removed less than it may has removed everything.
-        if (removed < max && !_stopping.IsCancellationRequested)
+        if (removed < maxRows && !_stopping.IsCancellationRequested)
         {
-            Volatile.Write(ref _swept, floor);
+            Volatile.Write(ref _sweptFloor, floor);
             LogSwept(_logger, floor);
         }
 
@@ -296,24 +304,16 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
     private async ValueTask ReclaimSpaceAsync(long revision, long floor)
     {
-        // Skip it if the disk is not monitored, nothing has changed, or the last attempt is too recent. None of that
-        // depends on the free space, so the disk need not be checked.
-        if (
-            _readSpace is not { } diskSpace
-            || _reclaimed == (revision, floor)
-            || _time.GetElapsedTime(_reclaimedAt) < _pause
-        )
+        // These checks come first, because they need no call to the disk.
+        var isUnchanged = _lastReclaimed == (revision, floor);
+        if (_readSpace is not { } diskSpace || isUnchanged || _time.GetElapsedTime(_reclaimedAt) < _reclaimPause)
         {
             return;
         }
 
+        // A low disk is reclaimed soon after any write. Any other waits for ReclaimInterval, and for a new floor.
         var isLow = diskSpace().IsLow;
-        // On a low disk, the checks above suffice: it tries again soon after any write. Otherwise it also waits for
-        // ReclaimInterval, and until the floor has moved.
-        if (
-            _time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
-            || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor)
-        )
+        if (!isLow && (_time.GetElapsedTime(_reclaimedAt) < ReclaimInterval || _lastReclaimed.Floor == floor))
         {
             return;
         }
@@ -327,10 +327,10 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         _reclaimedAt = _time.GetTimestamp();
-        _reclaimed = isComplete ? (revision, floor) : default;
+        _lastReclaimed = isComplete ? (revision, floor) : default;
         // An attempt is incomplete if a rewrite did not fit the free space. It still costs reading the data, so double
         // the pause, up to ReclaimInterval.
-        _pause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_pause, ReclaimInterval);
+        _reclaimPause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_reclaimPause, ReclaimInterval);
         if (isLow && isComplete)
         {
             LogGivenBack(_logger, freeBefore, diskSpace().Free);

@@ -75,16 +75,11 @@ internal sealed class Health(
 
         // A follower that waits for a snapshot does not know the commit index, so it would not seem behind. It is not
         // ready until it has applied that snapshot's index.
-        var snapshot = status.Members.FirstOrDefault(one => one.Member.Id == status.Self.Id)?.Snapshot;
+        var snapshot = status.Members.FirstOrDefault(member => member.Member.Id == status.Self.Id)?.Snapshot;
         return
         [
             new("running", IsStopping ? "the node stops" : null),
-            new(
-                "leader",
-                status.Leader is null
-                    ? "no leader is known"
-                    : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)
-            ),
+            new("leader", WhyNoLeader(status)),
             new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
@@ -95,6 +90,9 @@ internal sealed class Health(
                 : Array.Empty<Check>(),
         ];
     }
+
+    private string? WhyNoLeader(ConsensusStatus status) =>
+        status.Leader is null ? "no leader is known" : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id);
 
     private static string? WhyNotRebuilt(ConsensusStatus status)
     {

@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Features.Devices;
 /// on the leader. It checks access and types for each write. An invalid write is recorded in the transaction as
 /// rejected, and does not stop the others. Everything that depends on rows is left to the state machine.
 /// </summary>
+/// <remarks>
+/// To bind a write is to validate its rows, and to convert them to the form that the log entry carries. Each row has a
+/// base, as the device saw it, and a value, as the device left it. The state machine merges the difference. It can't
+/// parse table definitions, so the entry also carries the columns of each table, and generated values such as UUIDs.
+/// </remarks>
 internal sealed class UploadBinding(RequestContext request, UploadInput input, IRowReader rows)
 {
     /// <summary>
@@ -54,7 +59,6 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// <summary>The transaction to propose.</summary>
     public Transaction Bind()
     {
-        // To bind a write is to validate its rows, and to convert them to the form that the log entry carries.
         var rejected = ImmutableArray.CreateBuilder<UploadRejection>();
         var writes = ImmutableArray.CreateBuilder<UploadedWrite>(input.Writes.Length);
         foreach (var write in input.Writes)
@@ -72,15 +76,15 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         }
 
         var upload = new Operation.Upload(
-            SenderOf(),
+            SenderWithQuota(),
             request.Node.Options.MaxValue,
             [.. _tables.Values],
             writes.MoveToImmutable(),
             [.. rejected]
         );
 
-        // A missing table must still be missing, which the revision 0 requires: this node may be behind, and a
-        // rejection is stored permanently.
+        // The transaction requires that each table's definition is unchanged, and with the revision 0, that a missing
+        // table is still missing. This node may be behind, and must not store a rejection for a table that exists.
         var required = _lookedUpTables.Select(static table => new TableRequirement(
             table.Key,
             table.Value?.Revision ?? 0
@@ -115,26 +119,29 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// </summary>
     private static ValidationError? CheckColumns(TableDefinition definition, JsonElement? baseRow, JsonElement value)
     {
-        Dictionary<string, JsonElement>? before = null;
+        Dictionary<string, JsonElement>? baseColumns = null;
         foreach (var member in value.EnumerateObject())
         {
-            var at = definition.IndexOf(member.Name);
-            if (at >= 0 && RowInput.Check(definition.Columns[at], member.Value) is null)
+            var columnIndex = definition.IndexOf(member.Name);
+            if (columnIndex >= 0 && RowInput.Check(definition.Columns[columnIndex], member.Value) is null)
             {
                 continue;
             }
 
-            // The value is invalid, or its column is unknown (at < 0). That is accepted if the device has not changed
-            // it: the base has the same value, or it is a null in an unknown column that the base lacks.
-            before ??= baseRow?.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value) ?? [];
-            var isUnchanged = before.TryGetValue(member.Name, out var old)
+            // The value is invalid, or its column is unknown. That is accepted if the device has not changed it: the
+            // base has the same value, or it is a null in an unknown column that the base lacks.
+            var isUnknownColumn = columnIndex < 0;
+            baseColumns ??=
+                baseRow?.EnumerateObject().ToDictionary(static inBase => inBase.Name, static inBase => inBase.Value)
+                ?? [];
+            var isUnchanged = baseColumns.TryGetValue(member.Name, out var old)
                 ? JsonElement.DeepEquals(old, member.Value)
-                : at < 0 && member.Value.ValueKind == JsonValueKind.Null;
+                : isUnknownColumn && member.Value.ValueKind == JsonValueKind.Null;
             if (!isUnchanged)
             {
-                return at < 0
+                return isUnknownColumn
                     ? definition.UnknownColumn(member.Name)
-                    : RowInput.Check(definition.Columns[at], member.Value);
+                    : RowInput.Check(definition.Columns[columnIndex], member.Value);
             }
         }
 
@@ -147,17 +154,19 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     // Empty stands for null: the base of an insert, or the value of a delete.
     private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
 
-    // The sender has the device's id and the upload's number; null for an upload without a device id. This adds the
-    // token's quota, unless there is no token, it is an administrator's, or some member does not support quotas yet.
-    private UploadSender? SenderOf()
+    /// <summary>The device's id and the upload's number, with the token's quota; null without a device id.</summary>
+    private UploadSender? SenderWithQuota()
     {
-        if (
-            input.Sender is not { } sender
-            || request.Caller is not { Right: not Right.Admin } caller
-            || _defaults.StateVersion < EntryFormats.OfDeviceQuotas
-        )
+        if (input.Sender is not { } sender)
         {
-            return input.Sender;
+            return null;
+        }
+
+        // There is no quota without authentication, for an administrator, or while a member's release lacks quotas.
+        var supportsQuotas = _defaults.StateVersion >= EntryFormats.OfDeviceQuotas;
+        if (request.Caller is not { Right: not Right.Admin } caller || !supportsQuotas)
+        {
+            return sender;
         }
 
         return sender with
@@ -170,7 +179,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     private (RejectionKind, string)? BindWrite(UploadWriteInput write, List<UploadRow> bound)
     {
         // The rows seen so far, to find duplicates. A single row needs no set.
-        var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
+        var seenRows = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
         foreach (var row in write.Rows)
         {
             if (CheckForm(row) is { } error)
@@ -183,7 +192,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 return (RejectionKind.Forbidden, forbidden.Detail);
             }
 
-            if (named?.Add((row.Table, Encoding.UTF8.GetString(row.Key))) == false)
+            if (seenRows?.Add((row.Table, Encoding.UTF8.GetString(row.Key))) == false)
             {
                 return (RejectionKind.Malformed, "the write names this row twice");
             }

@@ -21,7 +21,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         var receiving = ReceiveAsync();
         try
         {
-            await SendAsync();
+            await SendQueuedAsync();
         }
         catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
@@ -85,21 +85,21 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
     }
 
-    private async Task SendAsync()
+    private async Task SendQueuedAsync()
     {
         while (!editor.IsClosed && await editor.WaitToSendAsync())
         {
             while (editor.TryTake(out var next))
             {
                 // An item is either an encoded message, or a sync response that has yet to be built.
-                await (next.Message is { } message ? SendAsync(message) : SendAsync(next.Sync!));
+                await (next.Message is { } message ? SendInChunksAsync(message) : BuildAndSendAsync(next.Sync!));
             }
         }
     }
 
     // Builds and sends sync step 2, the content that the editor lacks. Long responses are built one at a time, to limit
     // memory.
-    private async ValueTask SendAsync(SyncResponse response)
+    private async ValueTask BuildAndSendAsync(SyncResponse response)
     {
         using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);
         var semaphore = response.RowBytes > LongResponseBytes ? call.Api.Get<Rooms>().LongMessages : null;
@@ -114,7 +114,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             _ = semaphore?.Release();
         }
 
-        await SendAsync(message);
+        await SendInChunksAsync(message);
     }
 
     /// <returns>An empty array if the editor had to be closed.</returns>
@@ -146,12 +146,12 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         return message;
     }
 
-    private async ValueTask SendAsync(byte[] message)
+    private async ValueTask SendInChunksAsync(byte[] message)
     {
-        for (var at = 0; at < message.Length && !editor.IsClosed; at += ChunkSize)
+        for (var offset = 0; offset < message.Length && !editor.IsClosed; offset += ChunkSize)
         {
-            var length = Math.Min(ChunkSize, message.Length - at);
-            if (!await socket.SendAsync(message.AsMemory(at, length), isLast: at + length == message.Length))
+            var length = Math.Min(ChunkSize, message.Length - offset);
+            if (!await socket.SendAsync(message.AsMemory(offset, length), isLast: offset + length == message.Length))
             {
                 editor.Close(CloseReason.Slow);
             }

@@ -32,7 +32,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
         // Release the previous message's memory. The reservation can be used again afterwards.
-        Dispose();
+        _memory.Dispose();
         var buffer = _smallBuffer;
         var length = 0;
         while (true)
@@ -49,33 +49,19 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             length += chunk.Count;
             Length = length;
 
-            // RowsToFold is set while the room waits for the editor's complete state. That arrives as Yjs's sync step
-            // 2, which the first two bytes identify, and may be longer than an update.
-            var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
+            var isState = IsRequestedState(editor, buffer);
             var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
             var needsLargerBuffer = !chunk.EndOfMessage && length == buffer.Length && length <= maxLength;
             var lacksMemory = needsLargerBuffer && !TryGrow(ref buffer, maxLength);
 
-            // The state is optional unless it must replace an update of this editor that did not fit into the document.
-            var isOptionalState = isState && editor.OverflowReason is null;
-            if (lacksMemory && !isOptionalState)
+            if (lacksMemory && !(isState && CanSkipState(editor)))
             {
                 return new EditorMessage.Rejected(CloseReason.Busy);
             }
 
-            // Discard a message that is too long, or an optional state that does not fit into memory. The room learns
-            // only its kind.
             if (length > maxLength || lacksMemory)
             {
-                var message = EditorMessage.OfTooLong(buffer);
-                if (message is EditorMessage.Rejected)
-                {
-                    // The connection will be closed, so the rest need not be read.
-                    return message;
-                }
-
-                var hasEnded = chunk.EndOfMessage || await SkipAsync(buffer);
-                return hasEnded ? message : new EditorMessage.Rejected(CloseReason.LongUpdate);
+                return await DiscardAsync(buffer, chunk.EndOfMessage);
             }
 
             if (chunk.EndOfMessage)
@@ -83,6 +69,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
                 break;
             }
 
+            // More follows. The editor may finish this message even if its token expires meanwhile.
             editor.BeginMessage();
         }
 
@@ -105,6 +92,32 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 
     /// <summary>Releases the memory of the last message.</summary>
     public void Dispose() => _memory.Dispose();
+
+    /// <summary>
+    /// Whether a message is the editor's complete state of the document, which the room has requested. It arrives as
+    /// Yjs's sync step 2, which the first two bytes identify, and may be longer than an update.
+    /// </summary>
+    private static bool IsRequestedState(Editor editor, byte[] buffer) =>
+        editor.IsStateRequested && buffer is [Messages.Sync, Messages.Step2, ..];
+
+    /// <summary>
+    /// Whether the room can do without the requested state. It usually wants it only to shorten the document's rows.
+    /// But after an overflow, the state must replace an update of this editor that did not fit.
+    /// </summary>
+    private static bool CanSkipState(Editor editor) => editor.OverflowReason is null;
+
+    /// <summary>Discards a message that is too long, or gets no memory. The room learns only its kind.</summary>
+    private async ValueTask<EditorMessage> DiscardAsync(byte[] buffer, bool hasEnded)
+    {
+        var message = EditorMessage.OfTooLong(buffer);
+        if (message is EditorMessage.Rejected)
+        {
+            // The connection will be closed, so the rest need not be read.
+            return message;
+        }
+
+        return hasEnded || await SkipAsync(buffer) ? message : new EditorMessage.Rejected(CloseReason.LongUpdate);
+    }
 
     /// <exception cref="TimeoutException">
     /// The editor stalls in the middle of a message that holds reserved memory.

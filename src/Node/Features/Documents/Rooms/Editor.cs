@@ -19,8 +19,9 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
 }
 
 /// <summary>
-/// One WebSocket connection to a document's room, with its queue of outgoing messages. The properties with setters
-/// belong to the room, and are guarded by its lock.
+/// One WebSocket connection to a room, an open Yjs document. It has three parts. The queue of outgoing messages is
+/// filled by the room (<c>Send</c>) and emptied by the socket's task (<see cref="TryTake"/>). The check of its token
+/// closes it when its access ends. And the properties with setters are the room's notes on it, under the room's lock.
 /// </summary>
 /// <remarks>
 /// In Yjs's protocol, each side first sends "sync step 1", which says what it has, and the other responds with what it
@@ -53,16 +54,16 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     private Outgoing? _sending;
 
     /// <summary>The bytes that are charged to this editor, for the queue and the item being sent.</summary>
-    private long _memory;
+    private long _chargedBytes;
 
     /// <summary>Not null while too many of its bytes wait to be stored.</summary>
     private TaskCompletionSource? _readyForMore;
 
     /// <summary>The bytes that wait in the queue, shared messages included.</summary>
-    private long _unsent;
+    private long _unsentBytes;
 
     /// <summary>The bytes that it has sent, and that the room has not stored yet.</summary>
-    private long _unstored;
+    private long _unstoredBytes;
 
     /// <summary>Whether a message is arriving that began while its token was valid.</summary>
     private volatile bool _isReceiving;
@@ -112,6 +113,9 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// </summary>
     public int RowsToFold { get; set; }
 
+    /// <summary>Whether the room has requested its complete state, and still waits for it.</summary>
+    public bool IsStateRequested => RowsToFold > 0;
+
     /// <summary>
     /// Whether a complete state that it sent covered less than half of the rows, so that it is not asked again.
     /// </summary>
@@ -123,9 +127,12 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>For how many Yjs clients it has announced presence.</summary>
     public int PresentClients { get; set; }
 
+    /// <summary>Records that the requested state has arrived.</summary>
+    public void EndStateRequest() => RowsToFold = 0;
+
     /// <summary>
-    /// Closes it if its token is no longer valid. A message that began before its JWT expired may arrive first, because
-    /// the editor would only send the same message again, and never finish it.
+    /// Closes it if its token is no longer valid. If a JWT expires in the middle of a long message, the close waits for
+    /// that message's end. Otherwise an editor on a slow link would start the message again and again.
     /// </summary>
     public void CheckToken()
     {
@@ -178,18 +185,18 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
                 return;
             }
 
-            if (_unsent > DocumentLimits.Unsent)
+            if (_unsentBytes > DocumentLimits.Unsent)
             {
                 Close(CloseReason.Slow);
             }
-            else if (memory?.TryResize((_memory + outgoing.OwnMemory) / Step * Step) == false)
+            else if (memory?.TryResize(RoundDown(_chargedBytes + outgoing.OwnMemory)) == false)
             {
                 Close(CloseReason.Busy);
             }
             else if (_outbox.Writer.TryWrite(outgoing))
             {
-                _unsent += outgoing.Cost;
-                _memory += outgoing.OwnMemory;
+                _unsentBytes += outgoing.Cost;
+                _chargedBytes += outgoing.OwnMemory;
                 outgoing.Shared?.Retain();
             }
         }
@@ -226,7 +233,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
                 return false;
             }
 
-            _unsent -= outgoing.Cost;
+            _unsentBytes -= outgoing.Cost;
             _sending = outgoing;
             return true;
         }
@@ -250,8 +257,8 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>Adds to the bytes that wait to be stored; a negative number subtracts.</summary>
     public void CountUnstored(long bytes)
     {
-        _unstored += bytes;
-        if (_unstored <= DocumentLimits.Unstored)
+        _unstoredBytes += bytes;
+        if (_unstoredBytes <= DocumentLimits.Unstored)
         {
             Interlocked.Exchange(ref _readyForMore, null)?.SetResult();
         }
@@ -268,14 +275,16 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
         _ = _outbox.Writer.TryComplete();
     }
 
+    private static long RoundDown(long bytes) => bytes / Step * Step;
+
     private void ReleaseSent()
     {
         if (_sending is { } sent)
         {
             _sending = null;
             sent.Shared?.Release();
-            _memory -= sent.OwnMemory;
-            memory?.Resize(_memory / Step * Step);
+            _chargedBytes -= sent.OwnMemory;
+            memory?.Resize(RoundDown(_chargedBytes));
         }
     }
 }

@@ -6,6 +6,10 @@ namespace RaftCluster.Node.Features.Documents;
 /// Plans a fold: the transactions that replace a document's many rows of updates with an editor's complete state. A
 /// long state is split into parts, one row each. A row is covered when the state has all its insertions and removals.
 /// </summary>
+/// <remarks>
+/// For example, a state covers the rows A, B and C, and is split into two parts. The first step writes part 1 and
+/// removes A, which that part covers. The second step writes part 2, and removes B and C.
+/// </remarks>
 internal static class FoldPlan
 {
     /// <summary>
@@ -38,36 +42,51 @@ internal static class FoldPlan
             return [];
         }
 
+        return StepsFor(parts, rows, covered, author, state, isNeeded);
+    }
+
+    /// <summary>Makes a step for each part. It also removes the rows that the parts up to it cover.</summary>
+    private static List<RoomWrite> StepsFor(
+        List<DocumentUpdate> parts,
+        StoredRows rows,
+        List<StoredRow> rowsToRemove,
+        Editor author,
+        DocumentUpdate state,
+        bool isNeeded
+    )
+    {
         var steps = new List<RoomWrite>();
         var written = UpdateOutline.Union([]);
 
-        // The parts after the last one with new content only replace old rows, so their failure loses nothing. A needed
-        // state needs at least its first part. With -1, no part is needed.
-        var lastNeeded = isNeeded ? Math.Max(0, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline))) : -1;
+        // The parts after the needed ones only replace old rows, so their failure loses nothing.
+        var neededParts = isNeeded ? CountNeededParts(parts, rows) : 0;
+
         // Yjs garbage-collects the content of deleted items. If the rows still have that content, the fold drops it.
-        var dropsContent = covered.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
-        foreach (var (at, part) in parts.Index())
+        var dropsContent = rowsToRemove.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
+        foreach (var (index, part) in parts.Index())
         {
             written = UpdateOutline.Union([written, part.Outline]);
 
-            // This step removes the rows that the parts written so far cover. The others wait for a later part.
-            var byIsReplaced = covered.ToLookup(row => written.Covers(row.Outline));
-            covered = [.. byIsReplaced[false]];
-
+            var isCoveredNow = rowsToRemove.ToLookup(row => written.Covers(row.Outline));
+            rowsToRemove = [.. isCoveredNow[false]];
             var step = new RoomWrite(isFold: true)
             {
-                IsOptional = at > lastNeeded,
-                CompletesState = at == lastNeeded,
+                IsOptional = index >= neededParts,
+                CompletesState = index == neededParts - 1,
                 DropsContent = dropsContent,
             };
             step.Updates.Add(part);
             step.Authors.Add(author);
             steps.Add(step);
-            AddRemovals(steps, byIsReplaced[true]);
+            AddRemovals(steps, isCoveredNow[true]);
         }
 
         return steps;
     }
+
+    /// <summary>The number of parts up to the last one with content that no row has; at least 1.</summary>
+    private static int CountNeededParts(List<DocumentUpdate> parts, StoredRows rows) =>
+        Math.Max(1, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline)) + 1);
 
     /// <summary>
     /// Whether the document would be too large after the fold. One that is already beyond the limit of bytes may be

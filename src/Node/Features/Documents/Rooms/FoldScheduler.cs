@@ -39,45 +39,44 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private static readonly TimeSpan _beforeRepair = TimeSpan.FromSeconds(5);
 
     // The updates and bytes that were added since the last fold.
-    private int _updates;
-    private long _bytes;
+    private int _updatesSinceFold;
+    private long _bytesSinceFold;
     private bool _needsRepair;
 
     // No routine request is sent before this time. Like all times here, it counts from the opening of the room.
-    private TimeSpan _notBefore;
+    private TimeSpan _noRequestBefore;
     private int _nextEditor;
 
-    private bool IsDue =>
-        _needsRepair
-        || _bytes > MaxBytes
-        || _updates + early >= Math.Max(MinUpdates, rows.FoldedBytes / RowBytesForUpdate);
+    private bool IsDue => _needsRepair || _bytesSinceFold > MaxBytes || _updatesSinceFold + early >= UpdatesPerFold;
+
+    private long UpdatesPerFold => Math.Max(MinUpdates, rows.FoldedBytes / RowBytesForUpdate);
 
     public void OnRowAdded(StoredRow row)
     {
-        _updates += row.Updates;
-        _bytes += row.Size;
+        _updatesSinceFold += row.Updates;
+        _bytesSinceFold += row.Size;
     }
 
     /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
     public void OnRowsRemoved()
     {
         // The counts can't exceed what is still stored beside the last fold.
-        _updates = Math.Min(_updates, rows.Updates);
-        _bytes = Math.Min(_bytes, rows.Size - rows.FoldedBytes);
+        _updatesSinceFold = Math.Min(_updatesSinceFold, rows.Updates);
+        _bytesSinceFold = Math.Min(_bytesSinceFold, rows.Size - rows.FoldedBytes);
     }
 
     /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>
     public void OnContentLost(TimeSpan now)
     {
         _needsRepair = true;
-        _notBefore = now + _beforeRepair;
+        _noRequestBefore = now + _beforeRepair;
     }
 
     /// <summary>Resets the counts, after an editor has responded with all that it could be expected to have.</summary>
     public void ResetCounts()
     {
-        _updates = 0;
-        _bytes = 0;
+        _updatesSinceFold = 0;
+        _bytesSinceFold = 0;
         _needsRepair = false;
     }
 
@@ -87,24 +86,25 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// </summary>
     public void OnStateReceived(Editor editor, UpdateOutline state)
     {
-        // The state should cover half of the rows that existed when it was requested (RowsToFold), or of the current
-        // ones if they are fewer: another site may have folded meanwhile.
-        var expected = Math.Min(editor.RowsToFold, rows.Count) / 2;
+        // The state should make half of the rows redundant. Rows that were added after the request don't count, and
+        // neither do those that another site has folded meanwhile.
+        var rowsAtRequest = editor.RowsToFold;
+        var expected = Math.Min(rowsAtRequest, rows.Count) / 2;
         editor.IsUnfitToFold = rows.CoveredBy(state).Count < expected;
-        editor.RowsToFold = 0;
+        editor.EndStateRequest();
         if (!editor.IsUnfitToFold)
         {
             ResetCounts();
         }
     }
 
-    /// <summary>Records that the fold is stored, so the next one need not wait. A repair keeps its delay.</summary>
-    public void OnFoldStored() => _notBefore = _needsRepair ? _notBefore : default;
+    /// <summary>Records that the fold is stored, so the next one need not wait.</summary>
+    public void OnFoldStored() => StopWaitingForState();
 
     /// <summary>Requests the state of the next suitable editor, if a fold is due.</summary>
     public void RequestState(List<Editor> editors, TimeSpan now)
     {
-        if (!IsDue || now < _notBefore)
+        if (!IsDue || now < _noRequestBefore)
         {
             return;
         }
@@ -112,11 +112,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         for (var tries = 0; tries < editors.Count; tries++)
         {
             _nextEditor = (_nextEditor + 1) % editors.Count;
-            // A suitable editor has finished its first sync as a writer, and has no request pending.
-            if (
-                editors[_nextEditor] is
-                { HasResponded: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor
-            )
+            var editor = editors[_nextEditor];
+            if (MayBeAsked(editor))
             {
                 RequestState(editor, now);
                 return;
@@ -127,12 +124,12 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// <summary>Requests one editor's state now, unless a request is already pending.</summary>
     public void RequestState(Editor editor, TimeSpan now)
     {
-        if (editor.RowsToFold == 0)
+        if (!editor.IsStateRequested)
         {
             // At least 1, because 0 means that no request is pending.
             editor.RowsToFold = Math.Max(1, rows.Count);
             editor.StateRequestedAt = now;
-            _notBefore = now + _timeout;
+            _noRequestBefore = now + _timeout;
             editor.Send(Messages.FullStateRequest);
         }
     }
@@ -140,10 +137,22 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// <summary>Stops waiting for the state of an editor that has left.</summary>
     public void OnEditorLeft(Editor editor)
     {
-        if (editor.RowsToFold > 0)
+        if (editor.IsStateRequested)
         {
-            // As after a stored fold, end the timeout, so that the next editor is asked at once.
-            OnFoldStored();
+            StopWaitingForState();
+        }
+    }
+
+    // Only a writer that has finished its first sync is asked.
+    private static bool MayBeAsked(Editor editor) =>
+        editor is { HasResponded: true, IsStateRequested: false, IsUnfitToFold: false, IsClosed: false };
+
+    /// <summary>Lets the next request be sent at once. A repair keeps its delay.</summary>
+    private void StopWaitingForState()
+    {
+        if (!_needsRepair)
+        {
+            _noRequestBefore = TimeSpan.Zero;
         }
     }
 }

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Features.Documents;
 /// committed changes and the time, and proposes the room's writes. It ends with its last editor, or with the node's
 /// term. The room is not thread-safe, so every call to it holds the lock.
 /// </summary>
+/// <remarks>
+/// Two tasks use the room. <see cref="FollowAsync"/> runs for its whole life: it reads the change log, and admits new
+/// editors. <see cref="WriteAsync"/> runs only while editors' updates wait to be stored.
+/// </remarks>
 internal sealed class OpenRoom
 {
     private const int TicksBetweenTokenChecks = 4;
@@ -32,7 +36,7 @@ internal sealed class OpenRoom
     private volatile bool _isTickDue;
 
     // Why the room has ended; null while it is open.
-    private CloseReason? _end;
+    private CloseReason? _endReason;
 
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
@@ -49,14 +53,14 @@ internal sealed class OpenRoom
 
     private ChangeHub Hub => _rooms.Hub;
 
-    /// <summary>Admits an editor. The task completes when it has joined, or is closed.</summary>
+    /// <summary>Queues an editor for admission. The task completes when it has joined, or is closed.</summary>
     /// <returns>Null when this room has ended, or belongs to another term.</returns>
     public Task? TryJoin(Editor editor, long term)
     {
         var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_lock)
         {
-            if (_end is not null || term != _term)
+            if (_endReason is not null || term != _term)
             {
                 return null;
             }
@@ -126,11 +130,11 @@ internal sealed class OpenRoom
     {
         lock (_lock)
         {
-            _end ??= closing;
-            _room.Close(_end);
+            _endReason ??= closing;
+            _room.Close(_endReason);
             foreach (var (editor, _, done) in _joining)
             {
-                editor.Close(_end);
+                editor.Close(_endReason);
                 done.SetResult();
             }
 
@@ -194,15 +198,15 @@ internal sealed class OpenRoom
                 return closing;
             }
 
-            if (Admit(cursor.Next - 1, out var hasWaitingEditors) is { } end)
+            if (AdmitWaitingEditors(cursor.Next - 1, out var hasWaitingEditors) is { } end)
             {
                 return end;
             }
 
             if (step == FeedStep.AtEnd && hasWaitingEditors)
             {
-                // The hub is slightly behind the store, and may have no reason to wake this room, so read from the
-                // store.
+                // An editor waits for a revision that the store has, but the hub has not announced yet. No wake-up may
+                // come for it, so reposition the cursor, which makes it read from the store.
                 cursor.MoveTo(cursor.Next);
             }
             else if (step == FeedStep.AtEnd)
@@ -236,9 +240,9 @@ internal sealed class OpenRoom
         return _rooms.Host.Check(Name, _term);
     }
 
-    /// <summary>Admits the waiting editors whose revision the room has reached.</summary>
+    /// <summary>Admits the editors whose revision the room has reached, and ends a room that nobody uses.</summary>
     /// <returns>Why the room ends; null when it continues.</returns>
-    private CloseReason? Admit(long reached, out bool hasWaitingEditors)
+    private CloseReason? AdmitWaitingEditors(long appliedRevision, out bool hasWaitingEditors)
     {
         lock (_lock)
         {
@@ -248,21 +252,22 @@ internal sealed class OpenRoom
                 return end;
             }
 
-            var count = 0;
-            for (; count < _joining.Count && _joining[count].Revision <= reached; count++)
+            var admitted = 0;
+            for (; admitted < _joining.Count && _joining[admitted].Revision <= appliedRevision; admitted++)
             {
-                _room.Join(_joining[count].Editor);
-                _joining[count].Done.SetResult();
+                _room.Join(_joining[admitted].Editor);
+                _joining[admitted].Done.SetResult();
             }
 
-            _joining.RemoveRange(0, count);
+            _joining.RemoveRange(0, admitted);
             hasWaitingEditors = _joining.Count > 0;
-            if (!hasWaitingEditors && !_isWriting && _room.Editors.Count == 0)
+            var isUnused = !hasWaitingEditors && !_isWriting && _room.Editors.Count == 0;
+            if (isUnused)
             {
-                _end ??= CloseReason.Left;
+                _endReason ??= CloseReason.Left;
             }
 
-            return _end;
+            return _endReason;
         }
     }
 
@@ -279,12 +284,12 @@ internal sealed class OpenRoom
     {
         try
         {
-            var write = NextWrite(last: null, rejection: null);
+            var write = FinishAndTakeNext(last: null, rejection: null);
             while (write is not null)
             {
                 // WriteAsync returns null if the write was committed. One that changes no row needs no proposal.
                 var rejection = write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write);
-                write = NextWrite(write, rejection);
+                write = FinishAndTakeNext(write, rejection);
             }
         }
         catch (StorageException failure)
@@ -296,7 +301,7 @@ internal sealed class OpenRoom
     }
 
     // Finishes the last write, if there was one, and takes the next.
-    private RoomWrite? NextWrite(RoomWrite? last, CloseReason? rejection)
+    private RoomWrite? FinishAndTakeNext(RoomWrite? last, CloseReason? rejection)
     {
         lock (_lock)
         {
@@ -305,7 +310,7 @@ internal sealed class OpenRoom
                 _room.Finish(last, rejection);
             }
 
-            var next = _end is null ? _room.NextWrite() : null;
+            var next = _endReason is null ? _room.NextWrite() : null;
             _isWriting = next is not null;
             return next;
         }

@@ -49,20 +49,20 @@ internal sealed class Presence
         var changes = new List<PresenceState>();
         foreach (var state in states)
         {
-            var known = _clients.GetValueOrDefault(state.Client);
-            if (!IsAllowed(known, state, editor))
+            var previous = _clients.GetValueOrDefault(state.Client);
+            if (!IsAllowed(previous, state, editor))
             {
                 continue;
             }
 
-            if (MayBeIgnored(known, state))
+            if (NeedsHigherClock(previous, state))
             {
                 // Tell the client that it has left. Yjs then sends its state again with a higher clock, which the
                 // others accept.
                 editor.Send(Messages.OfPresence([state with { Json = null }]));
             }
 
-            if (!IsNewer(known, state, editor))
+            if (!IsNewer(previous, state, editor))
             {
                 continue;
             }
@@ -99,31 +99,38 @@ internal sealed class Presence
         {
             if (entry.State.Json is null && now - entry.Since > _retention)
             {
-                Count(entry, sign: -1);
+                Account(entry, sign: -1);
                 _ = _clients.Remove(client);
             }
         }
     }
 
     /// <summary>
-    /// Whether the other editors may ignore this state. After a reconnect, a client sends its state again with the same
-    /// clock. The others saw it leave with that clock, and accept only a higher one. That may also hold for a client
-    /// that this room does not know, unless its clock is 0 and so it is new.
+    /// Whether a client must send its state again with a higher clock. For example, it reconnects and repeats its state
+    /// with clock 7. The other editors saw it leave at clock 7, so they ignore everything below 8.
     /// </summary>
-    private static bool MayBeIgnored(Entry? known, PresenceState state) =>
-        state is { Json: not null, Clock: > 0 }
-        && (known is null || (known.State.Json is null && known.State.Clock == state.Clock));
-
-    private static bool IsNewer(Entry? known, PresenceState state, Editor editor)
+    private static bool NeedsHigherClock(Entry? previous, PresenceState state)
     {
-        if (known is null)
+        // The client is leaving, or has the clock 0 and so is new to everyone.
+        if (state is not { Json: not null, Clock: > 0 })
+        {
+            return false;
+        }
+
+        // If this room does not know the client, the editors may still have seen it leave an earlier room.
+        return previous is null || (previous.State.Json is null && previous.State.Clock == state.Clock);
+    }
+
+    private static bool IsNewer(Entry? previous, PresenceState state, Editor editor)
+    {
+        if (previous is null)
         {
             return state.Json is not null;
         }
 
         // A new state needs a higher clock. Only the owner may report with the same clock that its client has left.
-        var leaves = state.Json is null && known.State.Json is not null && known.Owner == editor;
-        return state.Clock > known.State.Clock || (leaves && state.Clock == known.State.Clock);
+        var leaves = state.Json is null && previous.State.Json is not null && previous.Owner == editor;
+        return state.Clock > previous.State.Clock || (leaves && state.Clock == previous.State.Clock);
     }
 
     private static long CostOf(PresenceState state) => DocumentLimits.CostOfMessage + (state.Json?.Length ?? 0);
@@ -132,22 +139,23 @@ internal sealed class Presence
     /// Checks the limits. A read-only editor may not send a state under a writer's client id, because the writer's Yjs
     /// would adopt it as its own.
     /// </summary>
-    private static bool IsAllowed(Entry? known, PresenceState state, Editor editor)
+    private static bool IsAllowed(Entry? previous, PresenceState state, Editor editor)
     {
-        if (state.Clock > MaximumClock || (known?.Owner?.MayWrite == true && !editor.MayWrite))
+        var impersonatesWriter = previous?.Owner?.MayWrite == true && !editor.MayWrite;
+        if (state.Clock > MaximumClock || impersonatesWriter)
         {
             return false;
         }
 
         // A state that replaces one of this editor's counts only with the difference, and adds no client.
-        var replaced = known?.Owner == editor ? known : null;
+        var replaced = previous?.Owner == editor ? previous : null;
         var size = editor.PresenceSize + (state.Json?.Length ?? 0) - (replaced?.State.Json?.Length ?? 0);
         return size <= DocumentLimits.Presence
             && (replaced is not null || editor.PresentClients < DocumentLimits.PresentClients);
     }
 
     // Adds an entry to the memory and to its owner's totals, or with a sign of -1 subtracts it.
-    private void Count(Entry? entry, int sign)
+    private void Account(Entry? entry, int sign)
     {
         Memory += entry is null ? 0 : sign * CostOf(entry.State);
         if (entry?.Owner is { } owner)
@@ -159,9 +167,9 @@ internal sealed class Presence
 
     private void Set(Entry entry)
     {
-        Count(_clients.GetValueOrDefault(entry.State.Client), sign: -1);
+        Account(_clients.GetValueOrDefault(entry.State.Client), sign: -1);
         _clients[entry.State.Client] = entry;
-        Count(entry, sign: 1);
+        Account(entry, sign: 1);
     }
 
     private sealed record Entry(PresenceState State, Editor? Owner, TimeSpan Since);

@@ -3,16 +3,18 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// The logic of one open Yjs document. It handles its editors' messages, and queues their updates to be stored as rows.
-/// It broadcasts an update only after its row is committed. From time to time it folds the document: it replaces the
-/// rows with one editor's complete state. It does not run Yjs, and compares updates by their outlines, the ranges of
-/// clocks that they insert and remove. It has no tasks, sockets or store; <see cref="OpenRoom"/> supplies those. Not
-/// thread-safe.
+/// The logic of one open Yjs document, which its editors (WebSocket connections) share. It has no tasks, sockets or
+/// store: <see cref="OpenRoom"/> supplies those, and calls it under a lock. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// In y-websocket's protocol, a sync request lists what its sender has, and the response has all that the sender lacks.
-/// The room sends one when a writer joins, to get its offline edits, and an empty one to get its complete state for a
-/// fold. A save check is a message that the room echoes once all that its editor sent before is stored.
+/// An edit takes these steps:
+/// <list type="number">
+/// <item><see cref="Receive"/> queues the editor's update.</item>
+/// <item>The caller proposes the queued updates as a row (<see cref="NextWrite"/>, <see cref="Finish"/>).</item>
+/// <item>The committed row comes back through <see cref="Apply"/>, which broadcasts its updates.</item>
+/// </list>
+/// From time to time the room folds the document: it replaces the many rows with one editor's complete state. It does
+/// not run Yjs, and compares updates only by their outlines, the ranges of ids that they insert and remove.
 /// </remarks>
 internal sealed class Room
 {
@@ -31,14 +33,17 @@ internal sealed class Room
 
     // Broadcasts messages to the editors.
     private readonly Audience _audience;
+
+    // The editors' messages that wait to be stored. _edits decides what is added to it.
     private readonly WriteQueue _queue;
+    private readonly EditIntake _edits;
     private readonly FoldScheduler _foldScheduler;
 
     /// <summary>This room's writes whose committed rows it has not received yet.</summary>
     private readonly Dictionary<string, RoomWrite> _awaitingCommit = new(StringComparer.Ordinal);
 
     /// <summary>What the rows held before the first removal since the last tick; null without one.</summary>
-    private UpdateOutline? _beforeRemovals;
+    private UpdateOutline? _outlineBeforeRemovals;
 
     private long _revision;
     private TimeSpan _now;
@@ -54,6 +59,7 @@ internal sealed class Room
         _audience = new Audience(_editors, _memory);
         _foldScheduler = new FoldScheduler(_rows, foldsEarly);
         _queue = new WriteQueue(_rows, editor => _foldScheduler.RequestState(editor, _now));
+        _edits = new EditIntake(_rows, _queue, _foldScheduler, _presence, TryReserve);
     }
 
     /// <summary>Why the room can't continue; null while it can.</summary>
@@ -63,6 +69,7 @@ internal sealed class Room
 
     public bool HasWrites => !_queue.IsEmpty;
 
+    /// <summary>Adds an editor. A writer is asked for what the rows lack, which is its offline edits.</summary>
     public void Join(Editor editor)
     {
         _editors.Add(editor);
@@ -85,6 +92,7 @@ internal sealed class Room
         BroadcastPresence(_presence.Leave(editor, _now), except: null);
     }
 
+    /// <summary>Handles one message of an editor.</summary>
     public void Receive(Editor editor, EditorMessage message)
     {
         if (editor.IsClosed)
@@ -97,10 +105,10 @@ internal sealed class Room
         switch (message)
         {
             case EditorMessage.SyncRequest request:
-                Sync(editor, request.Known);
+                RespondToSyncRequest(editor, request.Known);
                 break;
             case EditorMessage.Edit edit when editor.MayWrite:
-                ReceiveEdit(editor, edit);
+                _edits.ReceiveEdit(editor, edit);
                 break;
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 // The editor may only read. An empty update is no attempt to write, and is ignored.
@@ -108,16 +116,13 @@ internal sealed class Room
                 break;
             // The "Long" messages were too long to be read, so only their kind is known.
             case EditorMessage.LongResponse:
-                ReceiveTooLongResponse(editor);
-                break;
-            case EditorMessage.LongEdit when editor.MayWrite:
-                EnqueueTooLong(editor, isResponse: false);
+                _edits.ReceiveTooLongResponse(editor);
                 break;
             case EditorMessage.LongEdit:
-                CloseForTooLongMessage(editor);
+                _edits.ReceiveTooLongEdit(editor);
                 break;
             case EditorMessage.SaveCheck request when editor.MayWrite:
-                ReceiveSaveCheck(editor, request.Message);
+                _edits.ReceiveSaveCheck(editor, request.Message);
                 break;
             // Without memory for it, a presence update is dropped.
             case EditorMessage.PresenceUpdate present
@@ -147,30 +152,30 @@ internal sealed class Room
         _revision = Math.Max(_revision, revision);
         var hadRows = _rows.Count > 0;
         var hasRemoved = false;
-        var changed = new List<(DocumentUpdate Update, Editor? Author)>();
+        var newUpdates = new List<(DocumentUpdate Update, Editor? Author)>();
         // Additions come before removals, so that a fold's content is compared with the rows that it replaces.
         foreach (var change in changes.Where(static change => change.Value is not null))
         {
             // A put may overwrite an existing row.
-            hasRemoved |= Remove(change.Id);
-            Add(revision, change.Id, change.Value!.Value, changed);
+            hasRemoved |= RemoveRow(change.Id);
+            AddRow(revision, change.Id, change.Value!.Value, newUpdates);
         }
 
-        _audience.SendUpdates(changed);
+        _audience.SendUpdates(newUpdates);
         foreach (var change in changes.Where(static change => change.Value is null))
         {
-            hasRemoved |= Remove(change.Id);
+            hasRemoved |= RemoveRow(change.Id);
         }
 
         // Without rows the document counts as removed, and no editor's state may restore it.
         if (hadRows && _rows.Count == 0)
         {
             Close(CloseReason.Removed);
-            _beforeRemovals = null;
+            _outlineBeforeRemovals = null;
         }
 
         // The room ends if the new rows do not fit into the memory budget.
-        if (!TryReserve(0, Admission.OrAlone))
+        if (!TryReserveCurrentMemory())
         {
             EndReason ??= CloseReason.Busy;
             Close(EndReason);
@@ -232,12 +237,12 @@ internal sealed class Room
     {
         _now = now;
         // If removed rows had content that no remaining row has, an editor's state must restore it.
-        if (_beforeRemovals is not null && !_rows.Union.Covers(_beforeRemovals))
+        if (_outlineBeforeRemovals is not null && !_rows.Union.Covers(_outlineBeforeRemovals))
         {
             _foldScheduler.OnContentLost(now);
         }
 
-        _beforeRemovals = null;
+        _outlineBeforeRemovals = null;
         _foldScheduler.RequestState(_editors, now);
         foreach (var editor in _editors)
         {
@@ -249,7 +254,7 @@ internal sealed class Room
         }
 
         // Release the memory of what was stored, and of editors that have left.
-        _ = TryReserve(0, Admission.OrAlone);
+        _ = TryReserveCurrentMemory();
         if (now - _lastHeartbeat >= _heartbeat)
         {
             _lastHeartbeat = now;
@@ -265,8 +270,7 @@ internal sealed class Room
         _queue.Clear();
     }
 
-    private static void CloseForTooLongMessage(Editor editor) =>
-        editor.Close(editor.OverflowReason ?? CloseReason.LongMessage);
+    private bool TryReserveCurrentMemory() => TryReserve(more: 0, Admission.OrAlone);
 
     // Sets the reservation to the memory in use plus "more" bytes. With Admission.OrAlone, one large item may exceed
     // the budget if it is alone in it.
@@ -275,7 +279,7 @@ internal sealed class Room
 
     // Responds to a sync request with the rows that the editor lacks, and all removals: a request lists only the
     // insertions that its sender has.
-    private void Sync(Editor editor, ClockSet known)
+    private void RespondToSyncRequest(Editor editor, ClockSet known)
     {
         var removals = _rows.Union.Removals;
 #if CHAOS
@@ -285,124 +289,13 @@ internal sealed class Room
         editor.Send(new Outgoing(Message: null, response));
     }
 
-    /// <summary>Handles a response to one of the room's sync requests that was too long to be read.</summary>
-    private void ReceiveTooLongResponse(Editor editor)
-    {
-        // RowsToFold is above 0 while the room waits for this editor's complete state.
-        if (editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null })
-        {
-            // It is the state for a routine fold. The document is too large to be folded, which is no fault of the
-            // editor, and none of its edits is lost.
-            editor.RowsToFold = 0;
-            _foldScheduler.ResetCounts();
-        }
-        else if (editor is { MayWrite: true, HasResponded: false })
-        {
-            // It is the editor's first response, with its offline edits.
-            EnqueueTooLong(editor, isResponse: true);
-        }
-        else
-        {
-            // It was not requested, or it was to replace an update that did not fit. Nothing else can be tried.
-            CloseForTooLongMessage(editor);
-        }
-    }
-
-    /// <summary>
-    /// Queues a placeholder for an update that is too long for a row. The queue then requests the editor's complete
-    /// state, which includes the update and can be split into rows.
-    /// </summary>
-    private void EnqueueTooLong(Editor editor, bool isResponse) =>
-        Enqueue(new PendingMessage(editor, Update: null), isResponse);
-
-    private void ReceiveEdit(Editor editor, EditorMessage.Edit edit)
-    {
-        // The first response has the offline edits. A later one is the complete state, if the room has requested it.
-        var isFold = edit.IsResponse && editor is { HasResponded: true, RowsToFold: > 0 };
-        var outline = edit.Update.Outline;
-        var waiting = new PendingMessage(editor, edit.Update, IsFold: isFold)
-        {
-            // The host logs a warning if an editor's old copy fills an empty document, which may have been deleted. An
-            // update is from such a copy if it was made offline, or by Yjs clients that are not this editor's.
-            IsCopy =
-                _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
-        };
-        if (isFold)
-        {
-            ReceiveFold(waiting);
-            return;
-        }
-
-        if (edit.Update.Bytes.Length > DocumentLimits.Update)
-        {
-            EnqueueTooLong(editor, edit.IsResponse);
-            return;
-        }
-
-        // A long update is accepted only within the memory share of the document's owner. A short one may exceed it, so
-        // that a large document can still be edited.
-        var admission = waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone;
-        if (!TryReserve(waiting.Memory, admission))
-        {
-            editor.Close(CloseReason.Busy);
-            return;
-        }
-
-        Enqueue(waiting, edit.IsResponse);
-    }
-
-    private void Enqueue(PendingMessage waiting, bool isResponse)
-    {
-        var editor = waiting.From;
-        _queue.Add(waiting);
-        // The editor's offline edits are queued now, so the save checks that waited for them can follow.
-        if (isResponse && !editor.HasResponded)
-        {
-            editor.HasResponded = true;
-            editor
-                .TakeDeferredSaveChecks()
-                .ForEach(saveCheck => _queue.Add(new PendingMessage(editor, Update: null, saveCheck)));
-        }
-    }
-
-    private void ReceiveFold(PendingMessage fold)
-    {
-        var editor = fold.From;
-        _foldScheduler.OnStateReceived(editor, fold.Update!.Outline);
-        if (TryReserve(fold.Memory, Admission.OrAlone))
-        {
-            _queue.Add(fold);
-        }
-        // A routine fold may be skipped, but not a state that must replace an update that did not fit.
-        else if (editor.OverflowReason is not null)
-        {
-            editor.Close(CloseReason.Busy);
-        }
-    }
-
-    private void ReceiveSaveCheck(Editor editor, byte[] saveCheck)
-    {
-#if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.DocumentMutants.SayItIsSavedEarly))
-        {
-            editor.Send(saveCheck);
-            return;
-        }
-#endif
-        // The check is echoed once everything before it is stored. That includes the offline edits, so it waits for the
-        // editor's first response.
-        if (editor.HasResponded)
-        {
-            _queue.Add(new PendingMessage(editor, Update: null, saveCheck));
-        }
-        else
-        {
-            editor.DeferSaveCheck(saveCheck);
-        }
-    }
-
     // Adds a committed row, and collects its new updates for the broadcast. Two ids are markers and have no updates.
-    private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> changed)
+    private void AddRow(
+        long revision,
+        string id,
+        ReadOnlyMemory<byte> value,
+        List<(DocumentUpdate, Editor?)> newUpdates
+    )
     {
         if (id == DocumentRow.RemovedId)
         {
@@ -426,11 +319,12 @@ internal sealed class Room
             return;
         }
 
-        for (var at = 0; at < updates.Count && _editors.Count > 0; at++)
+        // Only updates that no row has yet are broadcast. Their author, if it is in this room, gets no echo.
+        for (var index = 0; index < updates.Count && _editors.Count > 0; index++)
         {
-            if (!_rows.Union.Covers(updates[at].Outline))
+            if (!_rows.Union.Covers(updates[index].Outline))
             {
-                changed.Add((updates[at], localWrite?.Authors[at]));
+                newUpdates.Add((updates[index], localWrite?.Authors[index]));
             }
         }
 
@@ -443,7 +337,7 @@ internal sealed class Room
     }
 
     // Forgets a row, and returns whether it was one with updates.
-    private bool Remove(string id)
+    private bool RemoveRow(string id)
     {
         _rows.KeepsVersions &= id != DocumentRow.KeepVersionsId;
         if (!_rows.Has(id))
@@ -451,7 +345,7 @@ internal sealed class Room
             return false;
         }
 
-        _beforeRemovals ??= _rows.Union;
+        _outlineBeforeRemovals ??= _rows.Union;
         _rows.Remove(id);
         return true;
     }

@@ -25,7 +25,8 @@ internal sealed class SharedMessage(Reservation reservation)
 }
 
 /// <summary>
-/// A room's share of the node's memory. It is charged to the token that opened the room, or else to a writer's.
+/// The memory that a room (an open document) has reserved in the node's budget. It counts against the share of the
+/// token that opened the room. If that share is used up, it moves to the token of an editor that may write.
 /// </summary>
 /// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
 /// <param name="messages">The pool for what waits to be sent.</param>

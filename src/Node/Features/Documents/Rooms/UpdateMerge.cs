@@ -1,10 +1,14 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Joins and splits valid Yjs updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. An update consists of
-/// items, each identified by its client and a range of that client's counter, the clock, and of removals: the clocks of
-/// deleted items. This class uses clocks alone, so it collects no garbage: only an editor's Yjs does that.
+/// Joins and splits valid Yjs updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. A room joins its rows for
+/// an editor that connects, and splits an editor's complete state that is too long for one row.
 /// </summary>
+/// <remarks>
+/// Each Yjs client numbers the elements that it inserts, and such a number is a clock. If client 7 types "hello" first,
+/// the update has one item, with the clocks 0 to 4 of client 7. It can be sliced into "he" (0 to 1) and "llo" (2 to 4).
+/// Besides items, an update has removals: the clocks of deleted elements. Its outline lists both kinds of clocks.
+/// </remarks>
 internal static class UpdateMerge
 {
     /// <summary>The bytes at which a part of a long state ends. Only a single item makes a part longer.</summary>
@@ -13,7 +17,7 @@ internal static class UpdateMerge
     /// <summary>The bytes to which a client's first new item is cut, if its content can be cut.</summary>
     private const int HeadBytes = 1 << 10;
 
-    /// <summary>The items of some updates, each clock once, without those that are known.</summary>
+    /// <summary>The items of some updates, each clock once, without the clocks in <paramref name="known"/>.</summary>
     public static UpdateBuilder Join(IEnumerable<byte[]> updates, ClockSet known)
     {
         var joined = new UpdateBuilder();
@@ -39,7 +43,7 @@ internal static class UpdateMerge
         }
 
         var unstoredItems = Join([state.Bytes], known: stored);
-        var unstored = Outlined(unstoredItems.Build(UpdateBuilder.Encode(state.Outline.Removals)));
+        var unstored = WithOutline(unstoredItems.Build(UpdateBuilder.Encode(state.Outline.Removals)));
         List<DocumentUpdate> parts =
             unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
         // The remaining items are stored already. They are written again, so that the parts can replace the old rows.
@@ -62,7 +66,8 @@ internal static class UpdateMerge
         foreach (var item in ItemsOf([unstored.Bytes], known: new ClockSet([])))
         {
             var restStart = item.Clocks.Start;
-            if (item.Clocks.Client != previousClient)
+            var isClientsFirstItem = item.Clocks.Client != previousClient;
+            if (isClientsFirstItem)
             {
                 // The last part must fit into a row too. If it is full, the head stays with the rest.
                 var head = HeadOf(item);
@@ -80,7 +85,7 @@ internal static class UpdateMerge
             }
         }
 
-        return [.. Pack(rest), Outlined(heads.Build(removals))];
+        return [.. Pack(rest), WithOutline(heads.Build(removals))];
     }
 
     // Halves an item until its first part is short, or can't be cut any further.
@@ -103,28 +108,28 @@ internal static class UpdateMerge
     {
         var noRemovals = UpdateBuilder.Encode(new ClockSet([]));
         var part = new UpdateBuilder();
-        foreach (var item in items.SelectMany(Shortened))
+        foreach (var item in items.SelectMany(HalveUntilShort))
         {
             if (part.Length > 0 && part.Length + item.Bytes.Count > PartBytes)
             {
-                yield return Outlined(part.Build(noRemovals));
+                yield return WithOutline(part.Build(noRemovals));
                 part = new UpdateBuilder();
             }
 
             part.Add(item);
         }
 
-        yield return Outlined(part.Build(noRemovals));
+        yield return WithOutline(part.Build(noRemovals));
     }
 
     /// <summary>Pairs an update with its outline: the clocks that it inserts and removes.</summary>
-    private static DocumentUpdate Outlined(byte[] update) =>
+    private static DocumentUpdate WithOutline(byte[] update) =>
         new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
 
     /// <summary>
     /// Halves an item until its parts are short. Yjs joins all consecutively typed text into one item.
     /// </summary>
-    private static IEnumerable<EncodedItem> Shortened(EncodedItem item)
+    private static IEnumerable<EncodedItem> HalveUntilShort(EncodedItem item)
     {
         if (item.Bytes.Count <= PartBytes)
         {
@@ -138,12 +143,12 @@ internal static class UpdateMerge
             return [item];
         }
 
-        return Shortened(item.Slice(item.Clocks with { End = middle }))
-            .Concat(Shortened(item.Slice(item.Clocks with { Start = middle })));
+        return HalveUntilShort(item.Slice(item.Clocks with { End = middle }))
+            .Concat(HalveUntilShort(item.Slice(item.Clocks with { Start = middle })));
     }
 
     // Yields the items of all updates, ordered by client and clock. Each clock comes once, and known clocks are cut
-    // out.
+    // out. A run is a series of items of one client without a gap.
     private static IEnumerable<EncodedItem> ItemsOf(IEnumerable<byte[]> updates, ClockSet known)
     {
         var runs = new List<EncodedItem>();
@@ -163,10 +168,16 @@ internal static class UpdateMerge
                 yielded = new ClockRange(run.Clocks.Client, Start: 0, End: 0);
             }
 
-            for (var rest = run; rest.Bytes.Count > 0 && yielded.End < run.Clocks.End; )
+            var rest = run;
+            while (rest.Bytes.Count > 0 && yielded.End < run.Clocks.End)
             {
                 var item = TakeFirst(ref rest);
-                var remaining = item.Clocks with { Start = Math.Max(item.Clocks.Start, yielded.End) };
+
+                // Cut off the clocks that were yielded already, and yield the slices between the known ones.
+                var remaining = item.Clocks with
+                {
+                    Start = Math.Max(item.Clocks.Start, yielded.End),
+                };
                 while (known.FirstMissing(remaining) is { } missing)
                 {
                     yield return item.Slice(missing);
@@ -188,7 +199,8 @@ internal static class UpdateMerge
             var items = reader.Number();
             var client = reader.Number();
             var clock = reader.Number();
-            for (var isInRun = false; items > 0; items--)
+            var isInRun = false;
+            for (; items > 0; items--)
             {
                 var offset = update.Length - reader.Rest.Length;
                 // An item's first byte tells its kind. Read skips the rest, and returns how many clocks it takes.
@@ -203,12 +215,14 @@ internal static class UpdateMerge
                 }
                 else if (isInRun)
                 {
-                    var first = runs[^1].Bytes.Offset;
-                    runs[^1] = new(runs[^1].Clocks with { End = clock }, new(update, first, end - first));
+                    // Extend the last run by this item.
+                    var runOffset = runs[^1].Bytes.Offset;
+                    var runBytes = new ArraySegment<byte>(update, runOffset, end - runOffset);
+                    runs[^1] = new EncodedItem(runs[^1].Clocks with { End = clock }, runBytes);
                 }
                 else
                 {
-                    runs.Add(new(clocks, new(update, offset, end - offset)));
+                    runs.Add(new EncodedItem(clocks, new ArraySegment<byte>(update, offset, end - offset)));
                     isInRun = true;
                 }
             }

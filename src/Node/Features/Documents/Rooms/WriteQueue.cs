@@ -1,11 +1,18 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Turns the editors' pending messages into the writes of an open Yjs document, one at a time. Updates that arrive
-/// during one write share the next row. A fold, which replaces many rows with an editor's complete state, takes several
-/// writes. A save check is echoed to its editor once everything before it is stored. An editor overflows when one of
-/// its updates does not fit: its further updates are then dropped, until its complete state has been stored instead.
+/// Turns the messages that the editors of an open Yjs document have sent into writes. The room runs one write at a
+/// time: it calls <see cref="Next"/>, proposes the write, and reports the outcome to <see cref="Finish"/>.
 /// </summary>
+/// <remarks>
+/// There are three kinds of messages. Updates that arrive during one write share the next row. A fold, an editor's
+/// complete state that replaces many rows, takes several writes, its steps. A save check stores nothing, and is echoed
+/// to its editor once everything before it is stored.
+/// <para>
+/// An editor overflows when one of its updates does not fit. Its further updates are then dropped, until its complete
+/// state has been stored instead.
+/// </para>
+/// </remarks>
 /// <param name="rows">The document's rows.</param>
 /// <param name="requestState">Requests an editor's complete state.</param>
 internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
@@ -16,21 +23,21 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     private readonly Queue<PendingMessage> _waiting = new();
 
     /// <summary>The remaining steps of the running fold.</summary>
-    private readonly Queue<RoomWrite> _steps = new();
+    private readonly Queue<RoomWrite> _foldSteps = new();
 
     /// <summary>The editors of which an update was rejected. Their later updates would leave a gap.</summary>
-    private readonly HashSet<Editor> _rejected = [];
+    private readonly HashSet<Editor> _rejectedEditors = [];
 
     private long _waitingMemory;
 
-    public bool IsEmpty => _waiting.Count == 0 && _steps.Count == 0;
+    public bool IsEmpty => _waiting.Count == 0 && _foldSteps.Count == 0;
 
     /// <summary>The bytes of memory for all that is not stored yet.</summary>
     public long Memory =>
-        _steps.Count == 0
+        _foldSteps.Count == 0
             ? _waitingMemory
             : _waitingMemory
-                + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
+                + _foldSteps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
 
     public void Add(PendingMessage pending)
     {
@@ -44,44 +51,16 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         if (IsEmpty)
         {
             // The rejected editors are closed, so no more of their messages can arrive.
-            _rejected.Clear();
+            _rejectedEditors.Clear();
             return null;
         }
 
-        if (_steps.TryDequeue(out var step))
+        if (_foldSteps.TryDequeue(out var step))
         {
             return step;
         }
 
-        if (_waiting.Peek().IsFold)
-        {
-            return BeginFold(_waiting.Dequeue());
-        }
-
-        var write = new RoomWrite();
-        var size = 0;
-        while (_waiting.TryPeek(out var next))
-        {
-            // The first message is always taken, however long it is. A fold gets writes of its own. Resolved lists the
-            // messages that this write finishes, whether or not it stores them.
-            if (write.Resolved.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
-            {
-                break;
-            }
-
-            size += next.Cost;
-            write.Resolved.Add(_waiting.Dequeue());
-            if (next.IsTooLong)
-            {
-                Overflow(next.From, CloseReason.LongUpdate);
-            }
-            else if (next.Update is { } update && next.From.OverflowReason is null && !_rejected.Contains(next.From))
-            {
-                AddUpdate(write, next.From, update);
-            }
-        }
-
-        return write;
+        return _waiting.Peek().IsFold ? BeginFold(_waiting.Dequeue()) : TakeUpdatesForOneRow();
     }
 
     /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
@@ -103,19 +82,9 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         foreach (var pending in write.Resolved)
         {
             Account(pending, sign: -1);
-            if (pending.SaveCheck is not { } saveCheck)
+            if (pending.SaveCheck is { } saveCheck)
             {
-                continue;
-            }
-
-            if (pending.From.OverflowReason is null)
-            {
-                pending.From.Send(saveCheck);
-            }
-            else
-            {
-                // An earlier update was dropped, so the check must wait for the editor's complete state.
-                pending.From.DeferSaveCheck(saveCheck);
+                EchoOrDefer(pending.From, saveCheck);
             }
         }
     }
@@ -123,10 +92,23 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     /// <summary>Discards all pending messages. Their editors are closed, and send them again.</summary>
     public void Clear()
     {
-        _steps.Clear();
+        _foldSteps.Clear();
         while (_waiting.TryDequeue(out var pending))
         {
             Account(pending, sign: -1);
+        }
+    }
+
+    private static void EchoOrDefer(Editor editor, byte[] saveCheck)
+    {
+        if (editor.OverflowReason is null)
+        {
+            editor.Send(saveCheck);
+        }
+        else
+        {
+            // An earlier update was dropped, so the check must wait for the editor's complete state.
+            editor.DeferSaveCheck(saveCheck);
         }
     }
 
@@ -136,6 +118,38 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         pending.From.CountUnstored(sign * pending.Cost);
         _waitingMemory += sign * pending.Memory;
     }
+
+    /// <summary>Takes the waiting messages until the row is full, or a fold is next.</summary>
+    private RoomWrite TakeUpdatesForOneRow()
+    {
+        var write = new RoomWrite();
+        var size = 0;
+        while (_waiting.TryPeek(out var next))
+        {
+            // The first message is always taken, however long it is.
+            var isFirst = write.Resolved.Count == 0;
+            if (!isFirst && (next.IsFold || size + next.Cost > SharedRowBytes))
+            {
+                break;
+            }
+
+            // The write resolves (finishes) every message that it takes, whether or not it stores it.
+            size += next.Cost;
+            write.Resolved.Add(_waiting.Dequeue());
+            if (next.IsTooLong)
+            {
+                Overflow(next.From, CloseReason.LongUpdate);
+            }
+            else if (next.Update is { } update && AcceptsUpdatesOf(next.From))
+            {
+                AddUpdate(write, next.From, update);
+            }
+        }
+
+        return write;
+    }
+
+    private bool AcceptsUpdatesOf(Editor editor) => editor.OverflowReason is null && !_rejectedEditors.Contains(editor);
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
     {
@@ -169,23 +183,23 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private RoomWrite BeginFold(PendingMessage fold)
     {
-        var steps = _rejected.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
+        var steps = _rejectedEditors.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
         // If the complete state can't be stored either, there is no way to store the update that did not fit.
         if (steps.Count == 0 && fold.From.OverflowReason is { } overflow)
         {
             Reject(fold.From, overflow);
         }
 
-        steps.ForEach(_steps.Enqueue);
+        steps.ForEach(_foldSteps.Enqueue);
         // Without steps, an empty write resolves the message.
-        var first = _steps.TryDequeue(out var step) ? step : new RoomWrite();
+        var first = _foldSteps.TryDequeue(out var step) ? step : new RoomWrite();
         first.Resolved.Add(fold);
         return first;
     }
 
     private void Fail(RoomWrite write, CloseReason rejection)
     {
-        _steps.Clear();
+        _foldSteps.Clear();
 
         // An optional step of a fold has nothing new, so its failure loses nothing.
         if (write.IsOptional)
@@ -219,7 +233,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private void Reject(Editor editor, CloseReason closing)
     {
-        _ = _rejected.Add(editor);
+        _ = _rejectedEditors.Add(editor);
         editor.Close(closing);
     }
 }

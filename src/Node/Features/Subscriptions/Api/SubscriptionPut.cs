@@ -21,36 +21,36 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         SubscriptionChecks.Authorize(caller, input.Definition);
 
     /// <summary>
-    /// Validates the request, and adds the operations that store it. <paramref name="found"/> is the existing
+    /// Validates the request, and adds the operations that store it. <paramref name="existing"/> is the stored
     /// subscription; null for a new one.
     /// </summary>
     /// <returns>The error; null if the request is valid.</returns>
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         List<Operation> operations
     )
     {
         var requested = input.Definition;
         var changesScope =
-            found is not null
-            && (found.Definition.Table, found.Definition.Prefix) != (requested.Table, requested.Prefix);
-        var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
-        if (CheckRequest(request, rows, found, storedOwner, changesScope) is { } problem)
+            existing is not null
+            && (existing.Definition.Table, existing.Definition.Prefix) != (requested.Table, requested.Prefix);
+        var storedOwner = existing is null ? null : SubscriptionOwner.Read(rows, Name);
+        if (CheckRequest(request, rows, existing, storedOwner, changesScope) is { } problem)
         {
             return problem;
         }
 
         var storedSecrets = PushSecrets.Read(rows, Name);
-        if (DecideSecrets(request.Node, found, storedSecrets, out var secrets) is { } secretsProblem)
+        if (DecideSecrets(request.Node, existing, storedSecrets, out var secrets) is { } secretsProblem)
         {
             return secretsProblem;
         }
 
         var json = requested.ToJson();
         var newOwner = NewOwner(request, storedOwner);
-        var keepsDefinition = found is not null && found.Row.Value.Span.SequenceEqual(json);
+        var keepsDefinition = existing is not null && existing.Row.Value.Span.SequenceEqual(json);
         if (keepsDefinition && newOwner is null && secrets.AsSpan().SequenceEqual(storedSecrets?.ToArray()))
         {
             // Definition, owner and secrets all stay the same, so nothing is written.
@@ -64,11 +64,11 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             operations.Add(newOwner.Write(Name));
         }
 
-        if (found is null)
+        if (existing is null)
         {
             operations.AddRange(StartAt(request, input.From, before: null));
         }
-        else if (changesScope && found.ReadProgress(rows) is var progress && IsDeliveringInitialRows(progress))
+        else if (changesScope && existing.ReadProgress(rows) is var progress && IsDeliveringInitialRows(progress))
         {
             // The progress says how many of the initial rows are done. With another table or prefix, that number would
             // mean other rows, so the subscription starts again.
@@ -86,19 +86,19 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     private Problem? CheckRequest(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         SubscriptionOwner? storedOwner,
         bool changesScope
     )
     {
         var problem =
-            CheckTable(request.Node, rows) ?? CheckHold(request.Caller, found) ?? CheckOwner(request, storedOwner);
+            CheckTable(request.Node, rows) ?? CheckHold(request.Caller, existing) ?? CheckOwner(request, storedOwner);
         if (problem is not null)
         {
             return problem;
         }
 
-        if (found is null)
+        if (existing is null)
         {
             return CheckNew(request.Caller, rows);
         }
@@ -132,12 +132,12 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     /// Limits how long a read-only token may hold history. Held history keeps the old versions of all rows on every
     /// disk, and no quota counts those.
     /// </summary>
-    private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
+    private Problem? CheckHold(Caller? caller, SubscriptionRow? existing)
     {
         var hold = input.Definition.Hold;
         var maximum = SubscriptionDefinition.DefaultHold;
         // A long hold that the subscription has already may stay.
-        var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
+        var isLonger = hold > maximum && (existing is null || hold > existing.Definition.Hold);
         return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
             ? null
             : new Problem(
@@ -210,7 +210,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     }
 
     private static int CountOwned(IRowReader rows, string? token) =>
-        SubscriptionRow.Names(rows).Count(one => SubscriptionOwner.Read(rows, one).Token == token);
+        SubscriptionRow.Names(rows).Count(name => SubscriptionOwner.Read(rows, name).Token == token);
 
     /// <summary>
     /// Rejects a change of table or prefix while there are dead letters, because a reader of the new rows must not see
@@ -226,7 +226,12 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
     // Computes the signing keys and headers to store for a webhook. A key is generated if the request has none and none
     // is stored. The secrets are null for a subscription without a webhook (Push). Returns the error, or null.
-    private Problem? DecideSecrets(NodeServices node, SubscriptionRow? found, PushSecrets? stored, out byte[]? secrets)
+    private Problem? DecideSecrets(
+        NodeServices node,
+        SubscriptionRow? existing,
+        PushSecrets? stored,
+        out byte[]? secrets
+    )
     {
         secrets = null;
         if (input.Push is not { } push)
@@ -242,7 +247,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return Problem.Malformed("push.url", rejection);
         }
 
-        if (push.JoinHeaders(found?.Definition.Push, stored, out var headers) is { } fault)
+        if (push.JoinHeaders(existing?.Definition.Push, stored, out var headers) is { } fault)
         {
             return Rejections.OfInput(fault);
         }

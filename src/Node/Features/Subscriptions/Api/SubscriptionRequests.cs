@@ -25,41 +25,13 @@ internal static class SubscriptionRequests
 
     /// <summary>Lists the subscriptions that the caller may see.</summary>
     public static ValueTask ListAsync(RequestContext request) =>
-        LeaderPath.RunAsync(
-            request,
-            async (_, cancellation) =>
-            {
-                var manager = request.Node.Get<SubscriptionManager>();
-
-                // Here and in the steps below, a null result makes LeaderPath find the leader and try again.
-                if (!await manager.LeadsAsync(confirms: true, cancellation))
-                {
-                    return null;
-                }
-
-                // Authorize returns the error, so null means that the caller may see the subscription.
-                var all = manager.FindAll();
-                var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
-                var found = await Task.WhenAll(
-                    allowed.Select(one => SaveAndGetStatusAsync(one, cancellation).AsTask())
-                );
-
-                // The list is fresh (known to be the newest) if this node still leads, and has saved all positions. A
-                // status is null if its position could not be saved.
-                request.IsFresh =
-                    found.All(static one => one is not null) && await manager.LeadsAsync(confirms: false, cancellation);
-                var items = found
-                    .Select(static one => one!.Status)
-                    .OrderBy(static one => one.Name, StringComparer.Ordinal);
-                return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
-            }
-        );
+        LeaderPath.RunAsync(request, (_, cancellation) => TryListAsync(request, cancellation));
 
     public static ValueTask GetAsync(RequestContext request, string name) =>
         RunAsync(
             request,
             name,
-            async (found, cancellation) => await SaveAndGetStatusAsync(found, cancellation),
+            async (subscription, cancellation) => await SaveAndGetStatusAsync(subscription, cancellation),
             confirmsLeadership: true,
             isReadOnly: true
         );
@@ -68,10 +40,10 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            (found, cancellation) =>
+            (subscription, cancellation) =>
             {
-                found.Change(static ledger => ledger.PauseFor("it was paused on request"));
-                return SaveChangeAsync(request, found, cancellation);
+                subscription.Change(static ledger => ledger.PauseFor("it was paused on request"));
+                return SaveChangeAsync(request, subscription, cancellation);
             },
             confirmsLeadership: true
         );
@@ -84,19 +56,17 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            async (found, cancellation) =>
+            async (subscription, cancellation) =>
             {
-                if (
-                    await SaveAndGetStatusAsync(found, cancellation) is
-                    { Status: { State: SubscriptionState.Lost } lost }
-                )
+                var current = await SaveAndGetStatusAsync(subscription, cancellation);
+                if (current is { Status: { State: SubscriptionState.Lost } lost })
                 {
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
 
                 using (var rows = request.ReadRows())
                 {
-                    if (found.FindDefinitionError(rows) is { } fault)
+                    if (subscription.FindDefinitionError(rows) is { } fault)
                     {
                         return new Result.Rejected(
                             new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}")
@@ -104,8 +74,8 @@ internal static class SubscriptionRequests
                     }
                 }
 
-                found.Change(static ledger => ledger.Resume());
-                return await SaveChangeAsync(request, found, cancellation);
+                subscription.Change(static ledger => ledger.Resume());
+                return await SaveChangeAsync(request, subscription, cancellation);
             },
             confirmsLeadership: true
         );
@@ -115,10 +85,10 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            async (found, cancellation) =>
-                await found.ReplayLettersAsync(cancellation) switch
+            async (subscription, cancellation) =>
+                await subscription.ReplayLettersAsync(cancellation) switch
                 {
-                    true => await SaveChangeAsync(request, found, cancellation),
+                    true => await SaveChangeAsync(request, subscription, cancellation),
                     false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
                     // The call was cancelled, or this node no longer serves the subscription. Try again.
                     null => null,
@@ -130,12 +100,12 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            async (found, cancellation) =>
+            async (subscription, cancellation) =>
             {
                 // From here on, a timeout must be reported as an unknown outcome.
                 request.MayBeApplied = true;
-                return await found.DiscardLettersAsync(cancellation)
-                    ? await SaveAndGetStatusAsync(found, cancellation)
+                return await subscription.DiscardLettersAsync(cancellation)
+                    ? await SaveAndGetStatusAsync(subscription, cancellation)
                     : null;
             }
         );
@@ -149,20 +119,26 @@ internal static class SubscriptionRequests
         Reservation? memory = null;
         try
         {
-            await RunAsync(request, name, (found, _) => new(Read(found)), confirmsLeadership: true, isReadOnly: true);
+            await RunAsync(
+                request,
+                name,
+                (subscription, _) => new(Read(subscription)),
+                confirmsLeadership: true,
+                isReadOnly: true
+            );
         }
         finally
         {
             memory?.Dispose();
         }
 
-        Result Read(Subscription found)
+        Result Read(Subscription subscription)
         {
             // Start just after the event "after", or without one, at the beginning.
             var from = default(EventPosition);
-            return after is not null && found.Ids.Read(after, out from) is { } error
+            return after is not null && subscription.Ids.Read(after, out from) is { } error
                 ? new Result.Rejected(Problem.Malformed("after", $"after {error}"))
-                : ReadLetters(request.Node, found, from.Next, max, memory ??= found.ReserveForLetters());
+                : ReadLetters(request.Node, subscription, from.Next, max, memory ??= subscription.ReserveForLetters());
         }
     }
 
@@ -192,20 +168,28 @@ internal static class SubscriptionRequests
         async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
             // TryFind is false if this node no longer leads. For an unknown name, it is true and finds null.
-            if (!await manager.LeadsAsync(confirmsLeadership, cancellation) || !manager.TryFind(name, out var found))
+            if (
+                !await manager.LeadsAsync(confirmsLeadership, cancellation)
+                || !manager.TryFind(name, out var subscription)
+            )
             {
                 return null;
             }
 
-            var rejection = found is null
+            var rejection = subscription is null
                 ? SubscriptionChecks.Absent(name)
-                : Authorize(context.Caller, found, isReadOnly);
-            var result = rejection is null ? await step(found!, cancellation) : new Result.Rejected(rejection);
-            // A rejection saves nothing, and may come from a deposed leader's stale state. So confirm the leadership
-            // now, unless that was done above. A confirmed response is reported as fresh, that is, as the newest.
-            var needsConfirmation = result is Result.Rejected && !confirmsLeadership;
-            context.IsFresh = (confirmsLeadership || needsConfirmation) && result is not null;
-            return !needsConfirmation || await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
+                : Authorize(context.Caller, subscription, isReadOnly);
+            var result = rejection is null ? await step(subscription!, cancellation) : new Result.Rejected(rejection);
+            if (result is Result.Rejected && !confirmsLeadership)
+            {
+                // A rejection saves nothing, and may come from a deposed leader's stale state. So confirm now.
+                context.IsFresh = true;
+                return await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
+            }
+
+            // A response after a confirmation is reported as fresh, that is, as the newest.
+            context.IsFresh = confirmsLeadership && result is not null;
+            return result;
         }
     }
 
@@ -213,9 +197,44 @@ internal static class SubscriptionRequests
     /// Checks that a caller may see a subscription. Unless it only reads, it must also be allowed to change it and to
     /// claim its events, as the token that created it (<c>Owner</c>) is. Returns the error, or null.
     /// </summary>
-    public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
-        SubscriptionChecks.Authorize(caller, found.Definition)
-        ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
+    public static Problem? Authorize(Caller? caller, Subscription subscription, bool isReadOnly)
+    {
+        var problem = SubscriptionChecks.Authorize(caller, subscription.Definition);
+        if (problem is not null || isReadOnly)
+        {
+            return problem;
+        }
+
+        return SubscriptionChecks.AuthorizeUse(caller, subscription.Name, subscription.Definition, subscription.Owner);
+    }
+
+    /// <returns>Null if this node no longer leads, or a save has failed, so that the request is tried again.</returns>
+    private static async ValueTask<Result?> TryListAsync(RequestContext request, CancellationToken cancellation)
+    {
+        var manager = request.Node.Get<SubscriptionManager>();
+        if (!await manager.LeadsAsync(confirms: true, cancellation))
+        {
+            return null;
+        }
+
+        var visible = manager
+            .FindAll()
+            .FindAll(subscription => SubscriptionChecks.Authorize(request.Caller, subscription.Definition) is null);
+        var results = await Task.WhenAll(
+            visible.Select(subscription => SaveAndGetStatusAsync(subscription, cancellation).AsTask())
+        );
+
+        // The list is fresh, that is, known to be the newest, if all were saved and this node still leads.
+        var areAllSaved = results.All(static result => result is not null);
+        request.IsFresh = areAllSaved && await manager.LeadsAsync(confirms: false, cancellation);
+        if (!request.IsFresh)
+        {
+            return null;
+        }
+
+        var statuses = results.Select(static result => result!.Status);
+        return new SubscriptionsListed([.. statuses.OrderBy(static status => status.Name, StringComparer.Ordinal)]);
+    }
 
     private static Result.Rejected Overloaded(string detail) =>
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
@@ -249,14 +268,14 @@ internal static class SubscriptionRequests
 
     private static Result ReadLetters(
         NodeServices node,
-        Subscription found,
+        Subscription subscription,
         EventPosition from,
         int max,
         Reservation memory
     )
     {
-        var name = found.Name;
-        var ids = found.Ids;
+        var name = subscription.Name;
+        var ids = subscription.Ids;
         using var rows = node.Store.Read();
         using var renderer = new EventRenderer(name, ids, rows, node.Definitions, memory);
         var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();

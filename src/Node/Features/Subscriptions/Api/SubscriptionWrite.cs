@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// The base of writes that change a subscription's row. The row's new revision invalidates any progress that the leader
 /// is about to save under the old one.
 /// </summary>
+/// <remarks>
+/// Every such transaction has three parts: a check that the row is unchanged, the operations that the derived class
+/// adds in <see cref="Decide"/>, and a read of the resulting row for the response.
+/// </remarks>
 /// <param name="name">The subscription.</param>
 internal abstract class SubscriptionWrite(string name) : Write
 {
@@ -27,20 +31,20 @@ internal abstract class SubscriptionWrite(string name) : Write
     public sealed override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
-        var found = SubscriptionRow.Find(rows, name);
+        var existing = SubscriptionRow.Find(rows, name);
         List<Operation> operations = [];
 
         // Prepare may run again, and must not keep the secret of an earlier run.
         GeneratedKey = null;
-        var rejection = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
-        rejection ??= Decide(request, rows, found, operations);
+        var rejection = existing is null ? null : SubscriptionChecks.Authorize(request.Caller, existing.Definition);
+        rejection ??= Decide(request, rows, existing, operations);
 
         // A change needs more than the right to see the subscription. Sending its definition again unchanged, as
         // programs do when they start, adds no operations and so needs no more.
-        if (found is not null && operations.Count > 0)
+        if (existing is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
-            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, found.Definition, owner);
+            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, existing.Definition, owner);
         }
 
         if (rejection is not null)
@@ -54,7 +58,7 @@ internal abstract class SubscriptionWrite(string name) : Write
             name,
             ProgressPart.None,
             Content: default,
-            Definition: found?.Row.Revision ?? 0
+            Definition: existing?.Row.Revision ?? 0
         );
         return Plan.Propose(
             EntryCodec.EncodeTransaction(
@@ -73,10 +77,10 @@ internal abstract class SubscriptionWrite(string name) : Write
         return outcome switch
         {
             Outcome.Transacted { Results: [_, OperationResult.Deleted, ..] } => new Result.Deleted(outcome.Revision),
-            Outcome.Transacted { Results: [_, var first, ..] and [.., OperationResult.Got { Row: { } row }] } =>
+            Outcome.Transacted { Results: [_, var rowWrite, ..] and [.., OperationResult.Got { Row: { } row }] } =>
                 new SubscriptionDefined(outcome.Revision, name, row)
                 {
-                    IsNew = first is OperationResult.Written { Version: 1 },
+                    IsNew = rowWrite is OperationResult.Written { Version: 1 },
                     // A retry that gets the stored outcome has generated another secret than the one that was saved.
                     Secret = GeneratedKey is null || request.IsReplayed ? null : PushSecrets.FormatKey(GeneratedKey),
                 },
@@ -89,7 +93,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected abstract Problem? Decide(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         List<Operation> operations
     );
 
@@ -146,7 +150,7 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         List<Operation> operations
     )
     {
@@ -162,7 +166,7 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
             operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name)));
         }
 
-        return found is null ? SubscriptionChecks.Absent(Name) : null;
+        return existing is null ? SubscriptionChecks.Absent(Name) : null;
     }
 }
 
@@ -181,18 +185,18 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         List<Operation> operations
     )
     {
-        if (found is null)
+        if (existing is null)
         {
             return SubscriptionChecks.Absent(Name);
         }
 
         // The row is rewritten unchanged, because its new revision invalidates the progress that is being saved.
-        operations.Add(Define(found.Row.Value));
-        operations.AddRange(StartAt(request, from, found.ReadProgress(rows)));
+        operations.Add(Define(existing.Row.Value));
+        operations.AddRange(StartAt(request, from, existing.ReadProgress(rows)));
         return SubscriptionChecks.CheckFrom(rows, from);
     }
 }
@@ -206,11 +210,11 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
-        SubscriptionRow? found,
+        SubscriptionRow? existing,
         List<Operation> operations
     )
     {
-        if (found is null)
+        if (existing is null)
         {
             return SubscriptionChecks.Absent(Name);
         }
@@ -226,7 +230,7 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
             request.Node.Time.GetUtcNow(),
             request.Node.Consensus.StateVersion
         );
-        operations.AddRange(Define(found.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
+        operations.AddRange(Define(existing.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
         return null;
     }
 }

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -37,12 +36,7 @@ internal static class WorkerRequests
     {
         var node = request.Node;
         var started = request.Node.Time.GetTimestamp();
-        // Options.Wait is the request's timeout, which after forwarding may be shorter than the wait. Reserve a quarter
-        // of it, at most a second, to save the claim and send the response. So a timeout of 2 s allows a wait of 1.5 s.
-        var maxWait =
-            request.Options.Wait
-            - TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
-        wait = wait < maxWait ? wait : maxWait;
+        wait = LimitWait(wait, timeout: request.Options.Wait);
 
         // The claimed events hold memory until the response is written, so they are disposed after the request.
         Delivery? claimed = null;
@@ -55,34 +49,34 @@ internal static class WorkerRequests
             claimed?.Dispose();
         }
 
-        async ValueTask<Result?> StepAsync(Subscription found, CancellationToken cancellation)
+        async ValueTask<Result?> StepAsync(Subscription subscription, CancellationToken cancellation)
         {
-            if (RejectIfWebhook(found) is { } webhookRejection)
+            if (RejectIfWebhook(subscription) is { } webhookRejection)
             {
                 return webhookRejection;
             }
 
             // A subscription with workers may use more memory, so record this one before CatchUpAsync reads the newest
             // events. That record expires, so each pass of the loop renews it.
-            found.Change(static ledger => ledger.RecordWorker());
-            await found.CatchUpAsync(cancellation);
+            subscription.Change(static ledger => ledger.RecordWorker());
+            await subscription.CatchUpAsync(cancellation);
 
             // Try to claim events, and wait for some until the time is up. Stop if the worker has disconnected, or the
             // next event would be claimed for nobody. A follower that forwarded the request passes that on.
-            while (!request.Aborted.IsCancellationRequested && !found.Stopped.IsCancellationRequested)
+            while (!request.Aborted.IsCancellationRequested && !subscription.Stopped.IsCancellationRequested)
             {
                 // If the step is being tried again, an earlier attempt's events may still hold memory.
                 claimed?.Dispose();
-                found.Change(static ledger => ledger.RecordWorker());
-                claimed = found.Claim(max);
+                subscription.Change(static ledger => ledger.RecordWorker());
+                claimed = subscription.Claim(max);
                 if (claimed is not null)
                 {
                     // The claim must be saved before the worker sees it.
-                    return await HandOutAsync(found, claimed, cancellation);
+                    return await HandOutAsync(subscription, claimed, cancellation);
                 }
 
                 // A lost subscription needs history that was dropped, so no event will come until it is replayed.
-                if (found.IsLost && found.GetStatus() is { State: SubscriptionState.Lost } lost)
+                if (subscription.IsLost && subscription.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
@@ -91,7 +85,7 @@ internal static class WorkerRequests
                 // The time is up, or the node is about to exit: respond without events.
                 if (left <= TimeSpan.Zero || node.Health.Ending.IsCancellationRequested)
                 {
-                    return new EventsTaken(Delivery: null, Until: default, found.IsPaused);
+                    return new EventsTaken(Delivery: null, Until: default, subscription.IsPaused);
                 }
 
                 using var timer = new CancellationTokenSource(left, node.Time);
@@ -100,8 +94,9 @@ internal static class WorkerRequests
                     request.Aborted,
                     node.Health.Ending
                 );
-                _ = await found.WaitAsync(end.Token);
-                var revoked = recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false);
+                _ = await subscription.WaitAsync(end.Token);
+                var revoked =
+                    recheck() ?? SubscriptionRequests.Authorize(request.Caller, subscription, isReadOnly: false);
                 if (revoked is not null)
                 {
                     return new Result.Rejected(revoked);
@@ -123,23 +118,24 @@ internal static class WorkerRequests
     {
         var reader = new ObjectReader(json);
         var claim = ReadClaim(reader);
-        var verdicts = ReadVerdicts(reader, out var ids);
+        var input = VerdictsInput.Read(reader);
+        var verdicts = input.Verdicts;
         reader.End();
         return reader.Fault is { } fault
             ? request.RejectAsync(Rejections.OfInput(fault))
             : SubscriptionRequests.RunAsync(request, name, StepAsync, body);
 
-        async ValueTask<Result?> StepAsync(Subscription found, CancellationToken cancellation)
+        async ValueTask<Result?> StepAsync(Subscription subscription, CancellationToken cancellation)
         {
-            if ((RejectIfWebhook(found) ?? RejectUnknownClaim(found, claim)) is { } rejected)
+            if ((RejectIfWebhook(subscription) ?? RejectUnknownClaim(subscription, claim)) is { } rejected)
             {
                 return rejected;
             }
 
             // Reject the ids of another subscription. Read returns the error, or null.
-            foreach (var (list, id) in ids)
+            foreach (var (list, id) in input.Ids)
             {
-                if (found.Ids.Read(id, out _) is { } error)
+                if (subscription.Ids.Read(id, out _) is { } error)
                 {
                     return new Result.Rejected(Problem.Malformed(list, $"{id} in {list} {error}"));
                 }
@@ -150,14 +146,14 @@ internal static class WorkerRequests
 
             // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
             // all verdicts or none. The result is an event that the claim does not hold; null on success.
-            var unclaimed = found.Change(ledger =>
-                verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Position))?.Position
+            var unclaimed = subscription.Change(ledger =>
+                verdicts.Find(verdict => verdict.IsDone && subscription.IsDead(ledger, verdict.Position))?.Position
                 ?? ledger.Settle(claim, verdicts, out open)
             );
             if (unclaimed is { } position)
             {
                 return Conflict(
-                    $"claim {claim} does not hold event {found.Ids.Of(position)}: the claim ran out, "
+                    $"claim {claim} does not hold event {subscription.Ids.Of(position)}: the claim ran out, "
                         + $"gave the event back, "
                         + "or never had it; nothing was settled"
                 );
@@ -165,7 +161,7 @@ internal static class WorkerRequests
 
             // The verdicts are applied in memory. If the request fails from here on, its outcome is unknown.
             request.MayBeApplied = true;
-            return await found.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
+            return await subscription.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
     }
 
@@ -186,23 +182,33 @@ internal static class WorkerRequests
             : SubscriptionRequests.RunAsync(
                 request,
                 name,
-                (found, _) => new(Extend(found)),
+                (subscription, _) => new(Extend(subscription)),
                 body,
                 confirmsLeadership: true
             );
 
-        Result Extend(Subscription found)
+        Result Extend(Subscription subscription)
         {
-            if ((RejectIfWebhook(found) ?? RejectUnknownClaim(found, claim)) is { } rejected)
+            if ((RejectIfWebhook(subscription) ?? RejectUnknownClaim(subscription, claim)) is { } rejected)
             {
                 return rejected;
             }
 
             // Extend returns how many events the claim holds, which is 0 if it has ended.
-            return found.Change(ledger => ledger.Extend(claim)) is > 0 and var open
-                ? new ClaimUpdated(claim, open, found.Definition.ClaimFor)
+            return subscription.Change(ledger => ledger.Extend(claim)) is > 0 and var open
+                ? new ClaimUpdated(claim, open, subscription.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
+    }
+
+    /// <summary>
+    /// Shortens the wait for events to fit the request's timeout. It leaves a quarter of that, at most a second, to
+    /// save the claim and respond. So a timeout of 2 s allows a wait of 1.5 s.
+    /// </summary>
+    private static TimeSpan LimitWait(TimeSpan wait, TimeSpan timeout)
+    {
+        var maxWait = timeout - TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond, timeout.Ticks / 4));
+        return wait < maxWait ? wait : maxWait;
     }
 
     /// <summary>
@@ -236,67 +242,6 @@ internal static class WorkerRequests
         }
 
         return claim ?? 0;
-    }
-
-    /// <summary>
-    /// Reads the lists <c>done</c>, <c>release</c> (not started) and <c>again</c> (failed). Only the leader can check
-    /// that their ids belong to this subscription, so <paramref name="ids"/> returns each with the name of its list.
-    /// </summary>
-    private static List<WorkerVerdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
-    {
-        // The local function below can't use an out parameter, so it adds to the same list under this name.
-        var allIds = ids = [];
-        var verdicts = new List<WorkerVerdict>();
-        var listByPosition = new Dictionary<EventPosition, string>();
-        foreach (var list in (string[])["done", "release"])
-        {
-            // The callback that validates each id also collects its verdict, so the returned list is not needed.
-            _ = SubscriptionInput.ReadStrings(
-                reader,
-                list,
-                MaxEvents,
-                id =>
-                {
-                    var error = ReadId(id, list, out var position);
-                    verdicts.Add(
-                        new WorkerVerdict(position, IsDone: list == "done") { IsReleased = list == "release" }
-                    );
-                    return error;
-                }
-            );
-        }
-
-        foreach (var (at, json) in SubscriptionInput.ReadItems(reader, "again", MaxEvents).Index())
-        {
-            var item = new ObjectReader(json);
-            if (ReadId(item.Text("id") ?? "", "again", out var position) is { } error)
-            {
-                item.Fail("id", error);
-            }
-
-            var after = SubscriptionInput.Time(item, "after", TimeSpan.Zero, Ledger.MaxPause);
-            verdicts.Add(new WorkerVerdict(position, IsDone: false, after, item.Text("why")));
-            item.End();
-            if (item.Fault is { } fault)
-            {
-                reader.Fail(fault.In(JsonPaths.Item("again", at)));
-            }
-        }
-
-        return verdicts;
-
-        string? ReadId(string id, string list, out EventPosition position)
-        {
-            allIds.Add((list, id));
-            if (EventIds.Parse(id, out position) is { } malformed)
-            {
-                return malformed;
-            }
-
-            // An event may be repeated within a list, but two lists would be two different verdicts.
-            var isInOneList = listByPosition.TryAdd(position, list) || listByPosition[position] == list;
-            return isInOneList ? null : $"is in {listByPosition[position]} too";
-        }
     }
 
     private static Result.Rejected? RejectIfWebhook(Subscription subscription) =>

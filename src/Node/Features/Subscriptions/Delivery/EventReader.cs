@@ -14,7 +14,7 @@ internal interface IEventSink
     EventPosition NextNeeded { get; }
 
     /// <summary>Receives the next event.</summary>
-    void Add(EventPosition position, EventMetadata facts);
+    void Add(EventPosition position, EventMetadata metadata);
 
     /// <summary>Reports that there are no more events before a position.</summary>
     void ReadUpTo(EventPosition position);
@@ -73,15 +73,16 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
-        // RowsAt is the revision whose rows are delivered first. Progress that still stands there has not finished
-        // them.
-        _nextInitialRow = saved.Next == saved.RowsAt ? new EventPosition(saved.RowsAt, Position: 0) : null;
+
+        // RowsAt is the revision of the initial rows, and Next the oldest revision with unfinished events.
+        var startsWithRows = saved.Next == saved.RowsAt;
+        _nextInitialRow = startsWithRows ? new EventPosition(saved.RowsAt, Position: 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
-        _cursor = new ChangeCursor(hub, filter, _nextInitialRow is null ? saved.Next : saved.Next + 1, wake: wake)
+        _cursor = new ChangeCursor(hub, filter, startsWithRows ? saved.Next + 1 : saved.Next, wake: wake)
         {
             Owner = owner,
-            // The cursor must count from the first key of a removed range, not from the prefix, because an event's
-            // index includes the rows before the prefix.
+            // A range delete is one change for each of its rows. An event's index counts all of them, also those before
+            // the prefix, so the cursor must not skip to the prefix.
             Keys = _remainingKeys with
             {
                 Start = default,
@@ -94,8 +95,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
-    // Reporting a lack of memory makes the cursor stop before the current change, which is also what a blocked filter
-    // needs.
+    // The cursor repeats the current change in its next slice if the receiver lacks memory. A blocked filter needs the
+    // same, so it is reported that way.
     bool IChangeReceiver.LacksMemory => _isBlocked;
 
     /// <summary>Reads a slice.</summary>
@@ -144,9 +145,9 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
             return false;
         }
 
-        if (_selector.Select(change, _openView) is { } facts)
+        if (_selector.Select(change, _openView) is { } metadata)
         {
-            _sink.Add(position, facts);
+            _sink.Add(position, metadata);
         }
 
         return !_sink.IsFull;
@@ -187,23 +188,23 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         }
 
         _tables ??= new(
-            _definition.Table is { } one ? [one] : view.Tables().Where(name => !SystemTables.IsSystem(name))
+            _definition.Table is { } onlyTable ? [onlyTable] : view.Tables().Where(name => !SystemTables.IsSystem(name))
         );
         var time = ChangeTimes.Of(view, revision);
-        var left = (long)BytesInSlice;
+        var bytesLeft = (long)BytesInSlice;
         while (_tables.TryPeek(out var table))
         {
             foreach (var row in view.Range(table, _remainingKeys, revision))
             {
                 var position = _nextInitialRow.Value;
-                if (position >= _sink.NextNeeded && _selector.Select(view, table, row, revision, time) is { } facts)
+                if (position >= _sink.NextNeeded && _selector.Select(view, table, row, revision, time) is { } metadata)
                 {
-                    _sink.Add(position, facts);
+                    _sink.Add(position, metadata);
                 }
 
                 _nextInitialRow = position.Next;
-                left -= CostOfRow + row.Key.Length + row.Value.Length;
-                if (left <= 0 || _sink.IsFull)
+                bytesLeft -= CostOfRow + row.Key.Length + row.Value.Length;
+                if (bytesLeft <= 0 || _sink.IsFull)
                 {
                     // The next slice starts at the smallest key after this row.
                     _remainingKeys = _remainingKeys with

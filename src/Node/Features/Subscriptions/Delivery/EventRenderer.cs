@@ -15,6 +15,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Renders the JSON of events from the history, or from dead letters. It returns null for an event that was compacted,
 /// and for one that gets no memory. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// An event is a head, <c>{"id":…,"revision":…,"at":…,"attempt":1,</c>, followed by the members of its change,
+/// <c>"op":…,"table":…,"key":…,"before":…,"after":…}</c>. A dead letter stores only the change.
+/// </remarks>
 /// <param name="name">The subscription.</param>
 /// <param name="ids">Makes their ids.</param>
 /// <param name="rows">The view to read in.</param>
@@ -58,28 +62,28 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// Renders only an event's change, in the format of the change feed, to store it in a dead letter. So the head is
     /// just the opening brace.
     /// </summary>
-    public byte[]? ChangeOf(PendingEvent pending) => Compose(head: "{", pending);
+    public byte[]? ChangeOf(PendingEvent pending) => ComposeEvent(head: "{", pending);
 
     /// <summary>Renders an event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
     {
         var position = pending.Position;
         var attempt = pending.Attempts + 1;
-        var facts = pending.Metadata!;
-        if (Compose(HeadOf(position, facts.Time, attempt), pending) is not { } json)
+        var metadata = pending.Metadata!;
+        if (ComposeEvent(HeadOf(position, metadata.Time, attempt), pending) is not { } json)
         {
             return null;
         }
 
-        facts = pending.IsLetter ? Complete(facts, EventFields.Read(json)) : facts;
-        var at = UnixTime.FromMicroseconds(facts.Time);
+        metadata = pending.IsLetter ? WithRowOf(metadata, EventFields.Read(json)) : metadata;
+        var at = UnixTime.FromMicroseconds(metadata.Time);
         return new DeliveredEvent(
             ids.Of(position),
             position.Revision,
             at,
-            facts.Op,
-            facts.Table,
-            facts.Key,
+            metadata.Op,
+            metadata.Table,
+            metadata.Key,
             attempt,
             json
         );
@@ -87,7 +91,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
 
     /// <summary>Renders a dead letter's event, with the number of its last attempt.</summary>
     public byte[]? Render(DeadLetter letter) =>
-        Compose(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
+        ComposeLetter(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
@@ -95,8 +99,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>
     /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
     /// </summary>
-    private static EventMetadata Complete(EventMetadata facts, EventFields fields) =>
-        facts with
+    private static EventMetadata WithRowOf(EventMetadata metadata, EventFields fields) =>
+        metadata with
         {
             Op = Encoding.UTF8.GetString(fields.Operation),
             Table = EventFields.TextOf(fields.Table),
@@ -115,13 +119,13 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         );
     }
 
-    private byte[]? Compose(string head, PendingEvent pending)
+    private byte[]? ComposeEvent(string head, PendingEvent pending)
     {
-        var facts = pending.Metadata!;
+        var metadata = pending.Metadata!;
         var revision = pending.Position.Revision;
         if (pending.IsLetter)
         {
-            return DeadLetters.Find(rows, name, pending.Position) is { } letter ? Compose(head, letter) : null;
+            return DeadLetters.Find(rows, name, pending.Position) is { } letter ? ComposeLetter(head, letter) : null;
         }
 
         if (!HasRevision(rows, revision))
@@ -129,22 +133,22 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
             return null;
         }
 
-        var before = facts.Op is "update" or "delete" ? rows.Get(facts.Table, facts.Key, revision - 1) : null;
-        var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
-        var op = Encoding.UTF8.GetBytes(facts.Op);
-        var table = Encoding.UTF8.GetBytes(facts.Table);
+        var before = metadata.Op is "update" or "delete" ? rows.Get(metadata.Table, metadata.Key, revision - 1) : null;
+        var after = metadata.Op is "delete" ? null : rows.Get(metadata.Table, metadata.Key, revision);
+        var op = Encoding.UTF8.GetBytes(metadata.Op);
+        var table = Encoding.UTF8.GetBytes(metadata.Table);
 
         // Give both rows the columns that their table had at that revision.
         before = _shaper.Shape(rows, table, revision, before);
         after = _shaper.Shape(rows, table, revision, after);
         return Compose(
             head,
-            facts.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
-            output => _json.WriteChange(output, op, table, facts.Key, (before, after), facts.Site)
+            metadata.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
+            output => _json.WriteChange(output, op, table, metadata.Key, (before, after), metadata.Site)
         );
     }
 
-    private byte[]? Compose(string head, DeadLetter letter) =>
+    private byte[]? ComposeLetter(string head, DeadLetter letter) =>
         Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.ToPosition(), output));
 
     /// <summary>Builds an event's JSON: the head, followed by the members of its change.</summary>
@@ -158,24 +162,9 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
             return null;
         }
 
-        var json = Array.Empty<byte>();
         // The change is written so that its opening brace lies on the head's last byte. The head then overwrites it.
         var start = head.Length - 1;
-        if (stored <= MaxBufferedBytes)
-        {
-            _buffer.ResetWrittenCount();
-            write(_buffer);
-            json = new byte[start + _buffer.WrittenCount];
-            _buffer.WrittenSpan.CopyTo(json.AsSpan(start));
-        }
-        else
-        {
-            var measured = new PieceWriter(target: null, start);
-            write(measured);
-            json = new byte[measured.End];
-            write(new PieceWriter(json, start));
-        }
-
+        var json = stored <= MaxBufferedBytes ? WriteThroughBuffer(start, write) : MeasureAndWrite(start, write);
         Bytes += json.Length;
 
         // The reservation was for the worst case. Adjust it to the real length.
@@ -188,6 +177,26 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         }
 
         _ = Encoding.ASCII.GetBytes(head, json);
+        return json;
+    }
+
+    /// <summary>Returns an array with a short change from the offset <paramref name="start"/> on.</summary>
+    private byte[] WriteThroughBuffer(int start, Action<IBufferWriter<byte>> write)
+    {
+        _buffer.ResetWrittenCount();
+        write(_buffer);
+        var json = new byte[start + _buffer.WrittenCount];
+        _buffer.WrittenSpan.CopyTo(json.AsSpan(start));
+        return json;
+    }
+
+    /// <summary>Does the same for a long change. It writes it twice: to learn its length, and into the array.</summary>
+    private static byte[] MeasureAndWrite(int start, Action<IBufferWriter<byte>> write)
+    {
+        var measured = new PieceWriter(target: null, start);
+        write(measured);
+        var json = new byte[measured.End];
+        write(new PieceWriter(json, start));
         return json;
     }
 

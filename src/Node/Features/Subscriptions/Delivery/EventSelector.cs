@@ -27,10 +27,10 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private string _lastTable = "";
     private string? _localSite;
 
-    // The filter is bound to the table's definition at the change's time, so every leader selects the same events.
-    // These are the revision for which it was last bound, and the revision of the definition that applied then; -1
-    // before the first binding.
-    private (long At, long Definition) _bound = (-1, -1);
+    // To bind is to build the filter for the table's definition at the time of a change, so that every leader selects
+    // the same events. These are the revisions of the last such change, and of its definition; -1 before the first.
+    private long _boundRevision = -1;
+    private long _boundDefinition = -1;
     private RowFilter? _filter;
 
     // Gives a stored row the columns of that table definition, as a read would.
@@ -94,7 +94,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             var beforeUpdate = comparesColumns ? change.ReadBefore() : null;
             // A deleted row is filtered as it was just before the delete, under the definition of that time.
             Bind(rows(), isDelete ? change.Revision - 1 : change.Revision);
-            lane = Evaluate(row, beforeUpdate, lane!.Value);
+            lane = FilterAndChooseLane(row, beforeUpdate, lane!.Value);
         }
 
         _lastTable = Ascii.Equals(change.Table, _lastTable) ? _lastTable : Encoding.UTF8.GetString(change.Table);
@@ -114,7 +114,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         if (ReadsRows)
         {
             Bind(rows, revision);
-            lane = Evaluate(row, beforeUpdate: null, lane!.Value);
+            lane = FilterAndChooseLane(row, beforeUpdate: null, lane!.Value);
         }
 
         return lane is null
@@ -128,8 +128,9 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private ulong LaneOf(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
         definition.HasTotalOrder ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
 
+    /// <summary>Applies the options <c>Where</c>, <c>Changed</c> and <c>By</c> to a row.</summary>
     /// <returns>The event's lane; null when the filters leave it out.</returns>
-    private ulong? Evaluate(Row? row, Row? beforeUpdate, ulong laneOfKey)
+    private ulong? FilterAndChooseLane(Row? row, Row? beforeUpdate, ulong laneOfKey)
     {
         if (row is null)
         {
@@ -192,19 +193,20 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     // it.
     private void Bind(IRowReader rows, long revision)
     {
-        if (_bound.At == revision)
+        if (_boundRevision == revision)
         {
             return;
         }
 
-        // Compare the revision of the table's definition before requesting it: the node caches only one definition of a
-        // table, so requesting an older one for each change would parse both again and again. For a compacted revision,
-        // the oldest readable definition is used. A table without a definition counts as revision 0.
-        var at = Math.Max(revision, rows.OldestRevision);
-        var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
-        if (_bound.Definition != defined)
+        // For a compacted revision, the oldest readable definition is used. A missing definition has the revision 0.
+        var readable = Math.Max(revision, rows.OldestRevision);
+        var definitionRevision = rows.Get(SystemTables.Tables, _table, readable)?.Revision ?? 0;
+
+        // Look the definition up only if it has changed. The node caches one definition for each table, so each lookup
+        // of an older one would parse it again.
+        if (_boundDefinition != definitionRevision)
         {
-            var table = tables.Find(rows, definition.Table!, at);
+            var table = tables.Find(rows, definition.Table!, readable);
             var columns = table?.Definition ?? TableDefinition.Free;
             var wheres = definition.Where.Select(Where.Parse);
             _shape = new RowShape(columns);
@@ -217,6 +219,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             }
         }
 
-        _bound = (revision, defined);
+        _boundRevision = revision;
+        _boundDefinition = definitionRevision;
     }
 }

@@ -4,9 +4,14 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
-/// Turns the window into progress to save. That lists the replayed letters and the changes before <c>_savedUpTo</c>.
-/// Later changes were never handed out, and the next leader reads them again. The window records which of the listed
-/// events have changed, so that a save does not walk the others.
+/// The window is the unfinished events of a subscription that the leader has in memory: changes from the change log
+/// (<c>_changes</c>), and dead letters that are being replayed (<c>_letters</c>). This part turns it into the progress
+/// that is saved for the next leader: a full snapshot, or a delta with what has changed since the last save.
+/// <para>
+/// For example, the events 1 to 9 were read (<c>_readUpTo</c> is 10), 1 to 5 were handed out (<c>_savedUpTo</c> is 6),
+/// and 2 and 4 have not finished. The progress is "reached 6, open 2 and 4". So 2 and 4 are listed, as all letters are.
+/// The events 6 to 9 are unlisted, because the next leader can simply read them again.
+/// </para>
 /// </content>
 internal sealed partial class EventWindow
 {
@@ -31,7 +36,12 @@ internal sealed partial class EventWindow
     /// </summary>
     public void IncludeInProgress(PendingEvent pending)
     {
-        _savedUpTo = pending.IsLetter ? _savedUpTo : EventPosition.Max(_savedUpTo, pending.Position.Next);
+        if (!pending.IsLetter)
+        {
+            _savedUpTo = EventPosition.Max(_savedUpTo, pending.Position.Next);
+        }
+
+        // The earlier changes become listed too.
         while (_unlisted.Count > 0 && _unlisted.Min is var first && first < _savedUpTo)
         {
             _ = _unlisted.Remove(first);
@@ -55,25 +65,30 @@ internal sealed partial class EventWindow
     {
         var changed = _changed;
         _changed = [];
-        changed.UnionWith(becomingLetters.Select(static one => one.Position));
+        changed.UnionWith(becomingLetters.Select(static pending => pending.Position));
         var events = isSnapshot
             ? _changes.Values.TakeWhile(IsListed).Concat(_letters.Values)
             : changed.Order().Select(Find).OfType<PendingEvent>().Where(IsListed);
 #if CHAOS
-        events = events.Where(static one =>
-            one.Claim >= 0 || !StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse)
+        events = events.Where(static pending =>
+            pending.Claim >= 0 || !StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse)
         );
 #endif
-        var others = events.Where(one => !becomingLetters.Contains(one)).Select(static one => one.ToOpen());
+        // An event that becomes a dead letter is finished, unless it has to keep blocking its key.
+        var stillOpen = events
+            .Where(pending => !becomingLetters.Contains(pending))
+            .Select(static pending => pending.ToOpen());
         var openLetters = becomingLetters
-            .Where(one => keepsLettersOpen && !one.IsFinished)
-            .Select(static one => one.ToOpen() with { IsDeadLetter = true });
-        ImmutableArray<OpenEvent> open = [.. others, .. openLetters];
+            .Where(pending => keepsLettersOpen && !pending.IsFinished)
+            .Select(static pending => pending.ToOpen() with { IsDeadLetter = true });
+        ImmutableArray<OpenEvent> open = [.. stillOpen, .. openLetters];
 
         var progress = new SubscriptionProgress(cluster, Reached) { Open = open, LaneRule = _laneRule };
+
+        // A changed event that is no longer open has left the window. Finally, add the parked (skipped) keys.
         var delta = new ProgressDelta(progress)
         {
-            Closed = isSnapshot ? [] : [.. changed.Except(open.Select(static one => one.Place))],
+            Closed = isSnapshot ? [] : [.. changed.Except(open.Select(static listed => listed.Place))],
         };
         return Parked.AddTo(delta, isSnapshot);
     }

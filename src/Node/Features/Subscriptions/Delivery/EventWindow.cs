@@ -9,12 +9,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// later. Besides changes, the window has the dead letters that are being replayed. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// A new leader fills the window in two steps. The constructor restores the saved open events, of which only position
-/// and state are known. Then the reader of the change log calls <see cref="Add"/>, which supplies their keys and lanes,
-/// and after them adds new events. A second reader calls <see cref="Refill"/> for the parked lanes.
+/// The reader of the change log calls <see cref="Add"/>, and a second reader calls <see cref="Refill"/> for the parked
+/// lanes. The subscription hands events out with <see cref="Claim"/>, and removes them with <see cref="Finish"/>.
 /// <para>
-/// For example, the events 1 to 9 were read, 1 to 5 were handed out, and 2 and 4 are unfinished. The saved progress is
-/// then "reached 6, open 2 and 4". A new leader reads from 2 on, skips 3 and 5, and adds new events from 6 on.
+/// EventWindow.Progress.cs saves the window, and EventWindow.Loading.cs restores it on a new leader. A restored event
+/// (a "saved event") has only its position, until the reader passes it again and supplies its key and lane.
 /// </para>
 /// </remarks>
 internal sealed partial class EventWindow
@@ -43,7 +42,7 @@ internal sealed partial class EventWindow
     private readonly SortedDictionary<EventPosition, PendingEvent> _changes = [];
     private readonly SortedDictionary<EventPosition, PendingEvent> _letters = [];
 
-    // Null for no limit, which is why its answers are compared with false.
+    // Its part of the node's memory; null for no limit.
     private readonly WindowBudget? _budget;
     private readonly ulong _laneRule;
 
@@ -58,34 +57,6 @@ internal sealed partial class EventWindow
     private EventPosition _savedUpTo;
 
     private long _eventBytes;
-
-    /// <summary>Resumes from saved progress.</summary>
-    /// <param name="saved">The progress.</param>
-    /// <param name="laneRule">A hash of the definition's options that assign events to lanes.</param>
-    /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
-    public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)
-    {
-        _budget = budget;
-        _laneRule = laneRule;
-        Lanes = new Lanes(MarkChanged);
-        _readUpTo = _savedUpTo = saved.Reached;
-        foreach (var (lane, from) in saved.Parked)
-        {
-            Parked.Park(lane, from);
-        }
-
-        // If the definition now assigns lanes differently, the saved lane numbers mean nothing, so read again from the
-        // oldest parked position.
-        if (saved.LaneRule != laneRule && !saved.Parked.IsEmpty)
-        {
-            DiscardFrom(saved.Parked.Min(static lane => lane.From));
-        }
-
-        foreach (var open in saved.Open)
-        {
-            Load(open);
-        }
-    }
 
     /// <summary>The queues of the events, which decide what can be handed out.</summary>
     public Lanes Lanes { get; }
@@ -141,24 +112,25 @@ internal sealed partial class EventWindow
     public bool HasPassed(EventPosition position) => position < _readUpTo;
 
     /// <summary>Adds the next event of the change log, unless it is already finished or its lane is parked.</summary>
-    public void Add(EventPosition position, EventMetadata facts)
+    public void Add(EventPosition position, EventMetadata metadata)
     {
         ReadUpTo(position);
         // If there is no memory for the next saved event, discard the saved progress from here on.
-        if (IsNextSavedEvent(position) && _budget?.MayLoad(Bytes) == false)
+        if (IsNextSavedEvent(position) && !HasMemoryForSavedEvent)
         {
             HasDiscardedProgress = true;
             DiscardFrom(position);
         }
 
-        // Any other event before _readUpTo is finished or parked: the reader passes it only to reach the saved ones.
+        // A new leader's reader also passes finished events, on its way to the saved ones. They are skipped.
+        var isNew = position >= _readUpTo;
         if (IsNextSavedEvent(position))
         {
-            SetMetadata(_awaitingMetadata.Dequeue(), facts);
+            SetMetadata(_awaitingMetadata.Dequeue(), metadata);
         }
-        else if (position >= _readUpTo && !Parked.Contains(facts.Lane))
+        else if (isNew && !Parked.Contains(metadata.Lane))
         {
-            AddChange(position, facts);
+            AddChange(position, metadata);
         }
 
         _readUpTo = EventPosition.Max(_readUpTo, position.Next);
@@ -212,19 +184,19 @@ internal sealed partial class EventWindow
     public EventPosition? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
 
     /// <summary>Adds an event that was read again for the parked lanes.</summary>
-    public void Refill(EventPosition position, EventMetadata facts)
+    public void Refill(EventPosition position, EventMetadata metadata)
     {
         RefilledUpTo(position);
-        if (Parked.Accepts(facts.Lane, position))
+        if (Parked.Accepts(metadata.Lane, position))
         {
-            if (Lanes.ChangesOf(facts.Lane) < LaneEvents)
+            if (Lanes.ChangesOf(metadata.Lane) < LaneEvents)
             {
-                AddChange(position, facts);
+                AddChange(position, metadata);
             }
             else
             {
                 // The lane has enough for now. A later refill continues here.
-                Parked.Park(facts.Lane, position);
+                Parked.Park(metadata.Lane, position);
             }
         }
 
@@ -245,7 +217,7 @@ internal sealed partial class EventWindow
     public bool HasMemoryForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
 
     /// <summary>Adds a dead letter, unless its event is already in the window.</summary>
-    public void AddLetter(EventPosition position, EventMetadata facts)
+    public void AddLetter(EventPosition position, EventMetadata metadata)
     {
         if (Find(position) is null)
         {
@@ -255,7 +227,7 @@ internal sealed partial class EventWindow
         // The letter is new, or was restored from saved progress. In both cases it still lacks its key and its lane.
         if (_letters.GetValueOrDefault(position) is { Metadata: null } letter)
         {
-            SetMetadata(letter, facts);
+            SetMetadata(letter, metadata);
         }
     }
 
@@ -291,10 +263,10 @@ internal sealed partial class EventWindow
 
         Lanes.Set(pending, claim: 0, due: 0, isFinished: true);
         RemoveFromWindow(pending);
-        if (pending.Metadata is { } facts)
+        if (pending.Metadata is { } metadata)
         {
             // If the lane is parked, it may be empty now, and need a refill.
-            Parked.OnLeft(facts.Lane);
+            Parked.OnLeft(metadata.Lane);
         }
 
         // A saved event can be finished before its metadata is read. The reader must not wait for such an event.
@@ -304,71 +276,24 @@ internal sealed partial class EventWindow
         }
     }
 
-    /// <summary>Loads a saved event. A replayed letter for which there is no memory stays a dead letter.</summary>
-    private void Load(OpenEvent open)
-    {
-        // _readUpTo may have been moved back, for a new lane rule or for an earlier event that got no memory. A change
-        // at or after it will be read from the change log again.
-        var isReadAgain = !open.IsDeadLetter && open.Place >= _readUpTo;
-        var hasMemory = _budget?.MayLoad(Bytes) != false;
-        if (!open.IsDeadLetter && !isReadAgain && !hasMemory)
-        {
-            // Skipping the event would lose it, so read everything from it on again, even finished events.
-            HasDiscardedProgress = true;
-            _readUpTo = _savedUpTo = open.Place;
-            Parked.DiscardFrom(open.Place);
-        }
-
-        if (isReadAgain || !hasMemory)
-        {
-            return;
-        }
-
-        var pending = new PendingEvent(open.Place, open.IsDeadLetter)
-        {
-            Attempts = open.Attempts,
-            Due = open.Due,
-            Claim = open.Claim,
-            ReturnedByClaim = open.Returned,
-        };
-        Insert(pending);
-        if (!open.IsDeadLetter)
-        {
-            _awaitingMetadata.Enqueue(pending);
-        }
-    }
-
-    /// <summary>
-    /// Discards the saved progress from a position on, with all saved events that still await their metadata. None of
-    /// those may be before the position. The events from there on are delivered again, even finished ones.
-    /// </summary>
-    private void DiscardFrom(EventPosition position)
-    {
-        while (_awaitingMetadata.TryDequeue(out var saved))
-        {
-            Finish(saved);
-        }
-
-        Parked.DiscardFrom(position);
-        _readUpTo = _savedUpTo = position;
-    }
-
     private bool IsNextSavedEvent(EventPosition position) =>
         _awaitingMetadata.TryPeek(out var saved) && saved.Position == position;
 
-    private void AddChange(EventPosition position, EventMetadata facts)
+    private void AddChange(EventPosition position, EventMetadata metadata)
     {
         if (Find(position) is null)
         {
             var pending = new PendingEvent(position, isLetter: false);
             Insert(pending);
-            SetMetadata(pending, facts);
+            SetMetadata(pending, metadata);
         }
     }
 
     private void Insert(PendingEvent pending)
     {
         (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
+
+        // For the next save: note that the saved progress need not list the event yet, or else that it has changed.
         if (!IsListed(pending))
         {
             _ = _unlisted.Add(pending.Position);
@@ -378,12 +303,12 @@ internal sealed partial class EventWindow
         AccountMemory(EventBytes);
     }
 
-    private void SetMetadata(PendingEvent pending, EventMetadata facts)
+    private void SetMetadata(PendingEvent pending, EventMetadata metadata)
     {
         if (!pending.IsFinished)
         {
-            pending.Metadata = facts;
-            AccountMemory(facts.Key.Length);
+            pending.Metadata = metadata;
+            AccountMemory(metadata.Key.Length);
             Lanes.Add(pending);
         }
     }

@@ -64,10 +64,10 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         _reader = null;
     }
 
-    void IEventSink.Add(EventPosition position, EventMetadata facts) =>
+    void IEventSink.Add(EventPosition position, EventMetadata metadata) =>
         subscription.WithLedger(ledger =>
         {
-            ledger.Window.Refill(position, facts);
+            ledger.Window.Refill(position, metadata);
             return true; // WithLedger needs a result, which is ignored.
         });
 

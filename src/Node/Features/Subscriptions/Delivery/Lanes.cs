@@ -32,7 +32,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
         UnscheduleHead(lane);
         lane.Events.Enqueue(pending);
-        lane.Claimed += pending.Claim != 0 ? 1 : 0;
+        lane.Claimed += pending.IsClaimed ? 1 : 0;
         lane.Changes += pending.IsLetter ? 0 : 1;
         ScheduleHead(pending.Metadata.Lane, lane);
     }
@@ -50,7 +50,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         {
             UnscheduleHead(lane);
             // This is +1 if the event becomes claimed, -1 if it is released, and otherwise 0.
-            lane.Claimed += (claim != 0 ? 1 : 0) - (pending.Claim != 0 ? 1 : 0);
+            lane.Claimed += (claim != 0 ? 1 : 0) - (pending.IsClaimed ? 1 : 0);
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
 
@@ -63,6 +63,12 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
             ScheduleHead(pending.Metadata!.Lane, lane);
         }
     }
+
+    /// <summary>Takes an event from its claim, and lets its next attempt start at once.</summary>
+    public void MakeReady(PendingEvent pending) => Set(pending, claim: 0, due: 0);
+
+    /// <summary>Takes an event from its claim, without a next attempt. It keeps blocking its lane.</summary>
+    public void StopAttempts(PendingEvent pending) => Set(pending, claim: 0, due: PendingEvent.Never);
 
     /// <summary>Marks a change as a dead letter once its row is written. It keeps its position in its lane.</summary>
     public void MakeLetter(PendingEvent pending)
@@ -93,35 +99,35 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     /// Frees memory by removing a lane's newest changes, as far as reading them again from the change log loses
     /// nothing.
     /// </summary>
-    /// <param name="number">The lane.</param>
+    /// <param name="laneNumber">The lane.</param>
     /// <param name="keep">How many changes stay at least; 1 or more.</param>
     /// <returns>The removed ones, oldest first.</returns>
-    public List<PendingEvent> Trim(ulong number, int keep)
+    public List<PendingEvent> Trim(ulong laneNumber, int keep)
     {
-        var lane = _lanes[number];
-        var changes = lane.Events.Where(static one => one is { IsFinished: false, IsLetter: false });
+        var lane = _lanes[laneNumber];
+        var changes = lane.Events.Where(static pending => pending is { IsFinished: false, IsLetter: false });
         var removed = changes.Skip(keep).ToList();
         // The lane is read again from one position on, so nothing before an event that must stay can be removed. Of the
         // candidates 5, 6, 7 and 8, with 6 claimed, only 7 and 8 go.
         removed.RemoveRange(0, removed.FindLastIndex(MustStay) + 1);
         if (removed.Count > 0)
         {
-            // This only retires the objects. Reading the events again creates new ones.
-            removed.ForEach(static one => one.IsFinished = true);
-            lane.Events = new Queue<PendingEvent>(lane.Events.Where(static one => !one.IsFinished));
+            // The events are not delivered, but these objects are done with: reading them again creates new ones.
+            removed.ForEach(static pending => pending.IsFinished = true);
+            lane.Events = new Queue<PendingEvent>(lane.Events.Where(static pending => !pending.IsFinished));
             lane.Changes -= removed.Count;
         }
 
         return removed;
 
-        // Reading again would lose a claim, or that the event is to become a dead letter (IsExpired), or that it has no
+        // Reading again would lose a claim, or that the event is to become a dead letter, or that it has no
         // attempts left. And a snapshot event, a row that existed when the subscription started, is not in the change
         // log.
-        static bool MustStay(PendingEvent one) =>
-            one.Claim != 0
-            || one.IsExpired
-            || one.Due == PendingEvent.Never
-            || one.Metadata!.Op == EventMetadata.Snapshot;
+        static bool MustStay(PendingEvent pending) =>
+            pending.IsClaimed
+            || pending.IsExpired
+            || pending.IsOutOfAttempts
+            || pending.Metadata!.Op == EventMetadata.Snapshot;
     }
 
     /// <summary>Makes the events ready that are due.</summary>
@@ -129,7 +135,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     {
         while (_delayed.Min is { } first && first.Due <= now)
         {
-            Set(first, claim: 0, due: 0);
+            MakeReady(first);
         }
     }
 
@@ -140,7 +146,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     public List<PendingEvent> ForWorker(int maxCount) =>
         _ready.Min is { IsSentAlone: true } first
             ? [first]
-            : [.. _ready.TakeWhile(static one => !one.IsSentAlone).Take(maxCount)];
+            : [.. _ready.TakeWhile(static pending => !pending.IsSentAlone).Take(maxCount)];
 
     /// <summary>
     /// Selects the events for one webhook request: one that has failed before, or several that have not. Unlike a
@@ -160,15 +166,15 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
     // The events at the front of a lane that have not failed. It stops at the first that has, to keep their order.
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>
-        lane.Events.Where(static one => !one.IsFinished).TakeWhile(IsUntried);
+        lane.Events.Where(static pending => !pending.IsFinished).TakeWhile(IsUntried);
 
     private static bool IsUntried(PendingEvent pending) =>
         pending is { Attempts: 0, IsSentAlone: false, Due: not PendingEvent.Never };
 
-    private static int ByPosition(PendingEvent one, PendingEvent other) => one.Position.CompareTo(other.Position);
+    private static int ByPosition(PendingEvent left, PendingEvent right) => left.Position.CompareTo(right.Position);
 
-    private static int ByDue(PendingEvent one, PendingEvent other) =>
-        one.Due != other.Due ? one.Due.CompareTo(other.Due) : ByPosition(one, other);
+    private static int ByDue(PendingEvent left, PendingEvent right) =>
+        left.Due != right.Due ? left.Due.CompareTo(right.Due) : ByPosition(left, right);
 
     // Removes a lane's first event from the ready or delayed set. It must be called before the event changes, because
     // the sets are sorted by its fields.
@@ -182,7 +188,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
     // Drops a lane's finished events, and puts its first event into the ready or delayed set, unless the lane has a
     // claimed event.
-    private void ScheduleHead(ulong number, Lane lane)
+    private void ScheduleHead(ulong laneNumber, Lane lane)
     {
         while (lane.Events.TryPeek(out var finished) && finished.IsFinished)
         {
@@ -191,7 +197,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
         if (!lane.Events.TryPeek(out var head))
         {
-            _ = _lanes.Remove(number);
+            _ = _lanes.Remove(laneNumber);
         }
         else if (lane.Claimed == 0)
         {

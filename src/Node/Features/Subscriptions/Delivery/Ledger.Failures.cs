@@ -4,13 +4,16 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
-/// What follows from a failure: a retry, a pause of all webhook requests, or a dead letter. An event runs out of
-/// attempts only when it fails alone: as the only event of its claim, or by a worker's verdict on it. A failed batch
-/// does not show which of its events is bad. Times are in milliseconds since 1970, and the claim 0 means unclaimed.
-/// Raising <c>Version</c> marks the progress as needing to be saved.
+/// The ledger is a subscription's delivery state. This part decides what follows from a failed delivery: a retry, a
+/// pause of the whole webhook (<c>_backoff</c>), or a dead letter.
 /// <para>
-/// An event with the due time <c>Never</c> has no attempts left. It normally becomes a dead letter, so that its key
-/// continues. With <c>StopsOnFailure</c> it blocks its key instead. <c>_backoff</c> pauses the whole webhook.
+/// An event runs out of attempts only when it fails alone, because a failed batch does not show which event is bad. It
+/// then becomes a dead letter, so that the later events of its key (its lane) continue. With <c>StopsOnFailure</c> it
+/// blocks them instead.
+/// </para>
+/// <para>
+/// <c>Window</c> has the unfinished events. Raising <c>Version</c> has the state saved. <c>Now</c> and the events'
+/// times are in milliseconds since 1970.
 /// </para>
 /// </content>
 internal sealed partial class Ledger
@@ -36,13 +39,13 @@ internal sealed partial class Ledger
                 // success.
                 var othersGotThrough = FailingSince == 0;
                 _backoff.OnRateLimit(Now, limited.RetryAfter);
-                events.ForEach(one => Defer(one, limited.Why, othersGotThrough));
+                events.ForEach(pending => Defer(pending, limited.Why, othersGotThrough));
                 break;
             case DeliveryOutcome.Failed { RetryAfter: { } pause } failed:
-                events.ForEach(one => FailWithPause(one, failed.Why, pause, failedAlone: events.Count == 1));
+                events.ForEach(pending => FailWithPause(pending, failed.Why, pause, failedAlone: events.Count == 1));
                 break;
             case DeliveryOutcome.Failed failed:
-                events.ForEach(one => Fail(one, failed.Why, after: null, failedAlone: events.Count == 1));
+                events.ForEach(pending => Fail(pending, failed.Why, after: null, failedAlone: events.Count == 1));
                 break;
             case DeliveryOutcome.Gone gone:
                 // The receiver wants no more events. Pause the subscription, and do not count the attempt.
@@ -74,16 +77,12 @@ internal sealed partial class Ledger
             return;
         }
 
-        foreach (var pending in Window.Changes.TakeWhile(one => one.Metadata!.Time < before))
+        foreach (var pending in Window.Changes.TakeWhile(pending => pending.Metadata!.Time < before))
         {
-            // The first event of its lane, which it waits behind, or the event itself.
+            // The head is the first event of its lane: the one that it waits behind, or the event itself.
             var head = Window.Lanes.HeadOf(pending);
-
-            // An earlier call has queued its letter (IsExpired), or its last attempt has failed (due never).
-            var isBecomingLetter =
-                pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
-            // Leave an event alone if its lane is not failing, or if it or the head is being delivered right now.
-            if (isBecomingLetter || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
+            var isBeingDelivered = head.IsClaimed || pending.IsClaimed;
+            if (IsBecomingDeadLetter(pending) || !head.HasFailed || isBeingDelivered)
             {
                 continue;
             }
@@ -97,16 +96,22 @@ internal sealed partial class Ledger
             Version++;
             if (!_definition.StopsOnFailure)
             {
-                Window.Lanes.Set(pending, claim: 0, due: PendingEvent.Never);
+                Window.Lanes.StopAttempts(pending);
             }
         }
     }
 
+    // Its letter is queued already: because its history is about to expire, or because its last attempt has failed.
+    private bool IsBecomingDeadLetter(PendingEvent pending) =>
+        pending.IsExpired || (pending.IsOutOfAttempts && !_definition.StopsOnFailure);
+
     /// <summary>
-    /// Delays an event after a rate limit, which is not the event's failure, so no attempt counts. But a receiver may
-    /// limit a single key. So an event that meets the limit again lets others go first: it waits 1 s longer than the
-    /// webhook's pause, and then 2 s, 4 s and so on, as long as other events succeed in between.
+    /// Delays an event after a rate limit. That is not the event's failure, so no attempt counts.
     /// </summary>
+    /// <remarks>
+    /// A receiver may limit a single key, whose event would then come first after every pause. So from its second
+    /// deferral on, an event waits longer than the others: by 1 s, then 2 s, 4 s and so on.
+    /// </remarks>
     private void Defer(PendingEvent pending, string why, bool othersGotThrough)
     {
         RecordFailure(pending, why);
@@ -117,9 +122,12 @@ internal sealed partial class Ledger
             pause += Backoff.Of(retries: pending.Deferrals - 1, first: TimeSpan.FromSeconds(1), max: _maxDeferral);
         }
 
-        // The first deferral always counts. After that, if nothing gets through, the receiver limits all keys, and this
-        // event's own delay does not grow.
-        pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;
+        // If no other event has got through either, the receiver limits all keys, so the extra delay does not grow.
+        if (pending.Deferrals == 0 || othersGotThrough)
+        {
+            pending.Deferrals++;
+        }
+
         Delay(pending, pause);
     }
 
@@ -130,7 +138,7 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
-        // No attempt counts here, so only sending it alone from now on lets it ever run out of time.
+        // Only an event that fails alone can become a dead letter, so it is sent alone from now on.
         pending.IsSentAlone = true;
         // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
         var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
@@ -187,7 +195,7 @@ internal sealed partial class Ledger
     // The event now blocks its key: until its dead letter is written, or, with StopsOnFailure, until a resume.
     private void StopRetrying(PendingEvent pending)
     {
-        Window.Lanes.Set(pending, claim: 0, due: PendingEvent.Never);
+        Window.Lanes.StopAttempts(pending);
         if (!_definition.StopsOnFailure)
         {
             QueueDeadLetter(pending);

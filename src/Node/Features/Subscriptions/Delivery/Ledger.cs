@@ -14,18 +14,17 @@ internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSp
 }
 
 /// <summary>
-/// The delivery state of one subscription: which events are claimed by which worker or webhook request (a push), and
-/// what follows from a success or a failure. A claim is a numbered, temporary right to some events: positive for a
-/// worker, negative for a push. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and
-/// is not thread-safe. Ledger.Failures.cs has the retries, and decides which events become dead letters.
+/// The delivery state of one subscription on the leader: which events are claimed by whom, and what follows from a
+/// success or a failure. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and is not
+/// thread-safe: <see cref="Subscription"/> calls it under a lock, and saves it.
 /// </summary>
 /// <remarks>
-/// An event's <c>Claim</c> is 0 while no claim holds it. Its <c>Due</c> is the time of its next attempt: 0 for at once,
-/// and <c>Never</c> after its last one. <c>Lanes.Set</c> changes both.
+/// <see cref="Claim"/> hands events out under a numbered, temporary right. The number is positive for a worker, and
+/// negative for a webhook request (a push). A worker then calls <see cref="Settle"/>, or its claim expires in
+/// <see cref="Advance"/>. A push calls <see cref="Report"/>. A failed event is retried (see Ledger.Failures.cs).
 /// <para>
 /// An event without attempts left normally becomes a dead letter, and its key continues. With <c>StopsOnFailure</c>, it
-/// stays in the window instead, and blocks its key until a resume. A replay puts dead letters back into the window, as
-/// events with <c>IsLetter</c>.
+/// stays in the window instead, and blocks its key until a resume. A replay puts dead letters back into the window.
 /// </para>
 /// </remarks>
 internal sealed partial class Ledger
@@ -58,7 +57,7 @@ internal sealed partial class Ledger
 
     // In the order of their changes, so that a key's dead letters are written in order.
     private readonly SortedSet<PendingEvent> _pendingDeadLetters = new(
-        Comparer<PendingEvent>.Create(static (one, other) => one.Position.CompareTo(other.Position))
+        Comparer<PendingEvent>.Create(static (left, right) => left.Position.CompareTo(right.Position))
     );
 
     /// <summary>
@@ -85,14 +84,18 @@ internal sealed partial class Ledger
         }
 #endif
         Window = new EventWindow(saved, definition.LaneRule(), budget);
-        foreach (var claim in Window.Events.Where(static one => one.Claim != 0).GroupBy(static one => one.Claim))
+        foreach (
+            var claim in Window
+                .Events.Where(static pending => pending.IsClaimed)
+                .GroupBy(static pending => pending.Claim)
+        )
         {
             StartClaim(claim.Key, [.. claim]);
         }
 
         // The former leader saved these events as out of attempts, but had not written their dead letters yet.
         _pendingDeadLetters.UnionWith(
-            Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure)
+            Window.Events.Where(pending => pending.IsOutOfAttempts && !definition.StopsOnFailure)
         );
     }
 
@@ -124,7 +127,7 @@ internal sealed partial class Ledger
     /// left out until its metadata has been read again.
     /// </summary>
     public IEnumerable<PendingEvent> PendingDeadLetters =>
-        _pendingDeadLetters.Where(static one => one is { Metadata: not null, IsFinished: false });
+        _pendingDeadLetters.Where(static pending => pending is { Metadata: not null, IsFinished: false });
 
     /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
     public HashSet<EventPosition> RedeliveredLetters { get; } = [];
@@ -147,13 +150,13 @@ internal sealed partial class Ledger
             var claim = _expiries.Min.Claim;
             var events = EventsOfClaim(claim);
             var failedAlone = events.Count == 1;
-            events.ForEach(one => Fail(one, "the claim ran out", after: TimeSpan.Zero, failedAlone));
+            events.ForEach(pending => Fail(pending, "the claim ran out", after: TimeSpan.Zero, failedAlone));
             EndClaim(claim);
         }
 
         Window.Lanes.Advance(Now);
         // A window whose events are being consumed gets more of the node's memory.
-        var hasWorkers = _lastWorkerRequestAt is { } at && _time.GetElapsedTime(at) < _workerTimeout;
+        var hasWorkers = _lastWorkerRequestAt is { } last && _time.GetElapsedTime(last) < _workerTimeout;
         Window.HasConsumers = PauseReason is null && (_definition.Push is not null || hasWorkers);
     }
 
@@ -176,7 +179,7 @@ internal sealed partial class Ledger
         var isPush = _definition.Push is not null;
         var events = isPush ? Window.Lanes.ForWebhook(maxCount) : Window.Lanes.ForWorker(maxCount);
         var claim = isPush ? --_lastPushClaim : ++LastClaim;
-        events.ForEach(one => Window.Claim(one, claim));
+        events.ForEach(pending => Window.Claim(pending, claim));
         StartClaim(claim, events);
         // The claim of a push is not saved, so it needs no new version.
         Version += isPush ? 0 : 1;
@@ -191,7 +194,7 @@ internal sealed partial class Ledger
             // The claim's list also has the events that were settled meanwhile, and may belong to another claim now.
             if (pending.Claim == claim)
             {
-                Window.Lanes.Set(pending, claim: 0, due: 0);
+                Window.Lanes.MakeReady(pending);
                 Version++;
             }
         }
@@ -243,7 +246,7 @@ internal sealed partial class Ledger
             pending.ReturnedByClaim = claim;
             if (verdict.IsReleased)
             {
-                Window.Lanes.Set(pending, claim: 0, due: 0);
+                Window.Lanes.MakeReady(pending);
                 Version++;
                 continue;
             }
@@ -265,12 +268,9 @@ internal sealed partial class Ledger
     /// <summary>Ends a pause, and makes every event that waits for a retry ready now.</summary>
     public void Resume()
     {
-        // Those are the unclaimed events with a due time, including Never. One that is about to become a dead letter is
-        // left out, except with StopsOnFailure: then a resume is what lets its key continue.
-        var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
-        foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_pendingDeadLetters.Contains(one)))
+        foreach (var pending in Window.Events.Where(IsRetriedOnResume))
         {
-            Window.Lanes.Set(pending, claim: 0, due: 0);
+            Window.Lanes.MakeReady(pending);
         }
 
         PauseReason = null;
@@ -314,7 +314,7 @@ internal sealed partial class Ledger
             }
         }
 
-        _ = _pendingDeadLetters.RemoveWhere(static one => one.IsFinished);
+        _ = _pendingDeadLetters.RemoveWhere(static pending => pending.IsFinished);
         DeadLettered += events.Count;
     }
 
@@ -322,7 +322,7 @@ internal sealed partial class Ledger
     public void ForgetLetters()
     {
         Window.Letters.ToList().ForEach(Window.Finish);
-        _ = _pendingDeadLetters.RemoveWhere(static one => one.IsFinished);
+        _ = _pendingDeadLetters.RemoveWhere(static pending => pending.IsFinished);
         RedeliveredLetters.Clear();
         Version++;
     }
@@ -349,15 +349,31 @@ internal sealed partial class Ledger
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
-    // A verdict is valid in three cases: the claim holds the event; the claim gave it back, and says so again; or the
-    // event is finished, that is, the window has read past it (HasPassed) and no longer has it.
-    private bool MaySettle(long claim, WorkerVerdict verdict) =>
-        Window.Find(verdict.Position) is { } pending
-            ? pending.Claim == claim || (pending.ReturnedByClaim == claim && !verdict.IsDone)
-            : Window.HasPassed(verdict.Position);
+    private bool IsRetriedOnResume(PendingEvent pending)
+    {
+        // It has a due time while it waits for a retry, and after its last attempt.
+        var isWaiting = !pending.IsClaimed && pending.Due > 0;
+
+        // An event that is about to become a dead letter is not retried. But with StopsOnFailure, a resume is the only
+        // thing that lets its key continue.
+        return isWaiting && (_definition.StopsOnFailure || !_pendingDeadLetters.Contains(pending));
+    }
+
+    /// <summary>Whether a verdict is about an event of the claim, or repeats an earlier verdict.</summary>
+    private bool MaySettle(long claim, WorkerVerdict verdict)
+    {
+        if (Window.Find(verdict.Position) is not { } pending)
+        {
+            // An event that the window has read, and no longer has, is finished.
+            return Window.HasPassed(verdict.Position);
+        }
+
+        var givesItBackAgain = pending.ReturnedByClaim == claim && !verdict.IsDone;
+        return pending.Claim == claim || givesItBackAgain;
+    }
 
     private List<PendingEvent> EventsOfClaim(long claim) =>
-        _claims.GetValueOrDefault(claim)?.Events.FindAll(one => one.Claim == claim) ?? [];
+        _claims.GetValueOrDefault(claim)?.Events.FindAll(pending => pending.Claim == claim) ?? [];
 
     private int CountOpenAndEndIfEmpty(long claim)
     {
@@ -373,7 +389,8 @@ internal sealed partial class Ledger
     private void StartClaim(long claim, List<PendingEvent> events)
     {
         var active = _claims[claim] = new ActiveClaim(events, Since: _time.GetTimestamp());
-        if (claim > 0)
+        var isWorkersClaim = claim > 0;
+        if (isWorkersClaim)
         {
             _ = _expiries.Add((active.Since, claim));
         }

@@ -73,14 +73,16 @@ internal sealed class LetterQuota
         lock (_gate)
         {
             // Tallies without an owner are not tracked, so for them this is empty, and no limit applies.
-            var owned = _tallies.Values.Where(other => other.Owner == tally.Owner).ToList();
-            if (owned.Sum(static other => other.StoredBytes) >= DeadLetters.MaxBytes)
+            var owned = _tallies.Values.Where(letters => letters.Owner == tally.Owner).ToList();
+            if (owned.Sum(static letters => letters.StoredBytes) >= DeadLetters.MaxBytes)
             {
                 return $"the subscriptions of the token '{tally.Owner}' have as many dead letters as a token may";
             }
 
             // A subscription to all tables counts in full against each. The comparison with a null quota is false.
-            var ofTable = owned.Where(other => (other.Table ?? table) == table).Sum(static other => other.StoredBytes);
+            var ofTable = owned
+                .Where(letters => (letters.Table ?? table) == table)
+                .Sum(static letters => letters.StoredBytes);
             if (tally.Owner is not null && ofTable >= tableQuota)
             {
                 return $"the dead letters of the token '{tally.Owner}' are as long as the quota of {table}";

@@ -17,7 +17,11 @@ internal sealed record EventMetadata(long Time, string Op, string Table, byte[] 
     public const string Snapshot = "snapshot";
 }
 
-/// <summary>An unfinished event. The subscription's lock guards it.</summary>
+/// <summary>
+/// An event of a subscription that is not finished yet, with the state of its delivery on the leader. It waits in its
+/// lane (the queue of its key), is claimed by a worker or a webhook request, and then finishes or waits for a retry.
+/// The subscription's lock guards it.
+/// </summary>
 /// <param name="position">The event's revision and position.</param>
 /// <param name="isLetter">Whether it is a dead letter that is replayed.</param>
 internal sealed class PendingEvent(EventPosition position, bool isLetter)
@@ -46,6 +50,12 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// The claim that holds it; 0 for none. A webhook request has a negative claim, which is not saved.
     /// </summary>
     public long Claim { get; set; }
+
+    /// <summary>Whether a worker or a webhook request has it now.</summary>
+    public bool IsClaimed => Claim != 0;
+
+    /// <summary>Whether no further attempt is scheduled, because its last one has failed.</summary>
+    public bool IsOutOfAttempts => Due == Never;
 
     /// <summary>
     /// The last claim whose worker gave it back; 0 for none. That worker may repeat its verdict, as in a retry.

@@ -3,9 +3,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Encodes the saves of one running subscription, so that their cost follows what has changed. A save is a delta, until
-/// the stored deltas would be larger than a snapshot. Then it is a snapshot, which replaces them. So snapshots cost at
-/// most as much as the deltas between them. Sizes are counted in events. Not thread-safe.
+/// Encodes each save of a subscription's progress, as a snapshot of all unfinished events, or as a delta with those
+/// that have changed. It writes deltas until together they would be larger than a snapshot, and then a snapshot, which
+/// replaces them. So the cost of saving follows what has changed. Sizes are counted in events. Not thread-safe.
 /// </summary>
 internal sealed class ProgressWriter
 {
@@ -32,21 +32,30 @@ internal sealed class ProgressWriter
         int stateVersion
     )
     {
+        // Null if there is nothing that a delta could build on.
         var storedSize = _isConfirmed ? _deltasSize : null;
         _isConfirmed = false;
         _deltasSize = null;
         if (stateVersion < EntryFormats.OfProgressDeltas)
         {
-            return (ProgressPart.Position, ledger.TakeDelta(isSnapshot: true, becomingLetters).ToProgress().ToArray());
+            return EncodeWithoutDeltas(ledger, becomingLetters);
         }
 
         var size = storedSize + DeltaOverhead + ledger.Window.DeltaCount + becomingLetters.Count;
         var isSnapshot = size is null || size > Math.Max(MinDeltasSize, ledger.Window.SnapshotCount);
         _deltasSize = isSnapshot ? 0 : size;
+
+        // A snapshot is stored as the part named Position.
         var part = isSnapshot ? ProgressPart.Position : ProgressPart.Delta;
         return (part, ledger.TakeDelta(isSnapshot, becomingLetters).ToArray());
     }
 
     /// <summary>Records that the last encoded save was applied.</summary>
     public void Confirm() => _isConfirmed = true;
+
+    /// <summary>While a member's release can't apply deltas, every save is a snapshot, in the older format.</summary>
+    private static (ProgressPart Part, byte[] Content) EncodeWithoutDeltas(
+        Ledger ledger,
+        IReadOnlySet<PendingEvent> becomingLetters
+    ) => (ProgressPart.Position, ledger.TakeDelta(isSnapshot: true, becomingLetters).ToProgress().ToArray());
 }

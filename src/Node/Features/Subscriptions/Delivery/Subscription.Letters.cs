@@ -5,11 +5,13 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
-/// Prepares, counts and replays dead letters. A letter is one row of metadata, and a copy of its event's change in
-/// further rows, the pieces. The <see cref="Ledger"/> selects the events, and Subscription.Saving.cs writes the rows.
-/// A replay puts the letters back into the window (<c>Window.Letters</c>). Once delivered, they wait in
-/// <c>RedeliveredLetters</c> until their rows are removed. <c>WithLedger</c> reads the ledger under its lock, and
-/// <c>Change</c> changes it.
+/// A running subscription on the leader. This part prepares, counts and replays its dead letters: the events whose last
+/// attempt has failed. A letter is one row of metadata, plus further rows (its pieces) with a copy of the event.
+/// <para>
+/// The ledger is the delivery state in memory, which <c>WithLedger</c> reads and <c>Change</c> changes under a lock. A
+/// letter passes through three of its sets. In <c>PendingDeadLetters</c> it waits to be written. A replay puts it into
+/// <c>Window.Letters</c>, for another delivery. After that it waits in <c>RedeliveredLetters</c> to be removed.
+/// </para>
 /// </content>
 internal sealed partial class Subscription
 {
@@ -44,20 +46,7 @@ internal sealed partial class Subscription
         _ = await UnderSaveLockAsync(
             () =>
             {
-                // The letters that an earlier replay has put into the window have their memory already.
-                fits = WithLedger(ledger =>
-                    ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count)
-                );
-                if (fits.Value)
-                {
-                    using var rows = Store.Read();
-                    var letters = DeadLetters
-                        .Read(rows, Name)
-                        .Select(static one => (one.ToPosition(), one.ToMetadata()))
-                        .ToList();
-                    Change(ledger => ledger.Replay(letters));
-                }
-
+                fits = TryStartReplay();
                 return new(true);
             },
             cancellation
@@ -73,6 +62,24 @@ internal sealed partial class Subscription
         ledger.Window.Find(position) is null
         && !ledger.RedeliveredLetters.Contains(position)
         && FindLetters([position]).Count > 0;
+
+    /// <returns>False if the node lacks the memory for the letters.</returns>
+    private bool TryStartReplay()
+    {
+        // The letters that an earlier replay has put into the window have their memory already.
+        if (!WithLedger(ledger => ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count)))
+        {
+            return false;
+        }
+
+        using var rows = Store.Read();
+        var letters = DeadLetters
+            .Read(rows, Name)
+            .Select(static letter => (letter.ToPosition(), letter.ToMetadata()))
+            .ToList();
+        Change(ledger => ledger.Replay(letters));
+        return true;
+    }
 
     /// <summary>Counts the stored dead letters, and gives those that are being replayed their metadata.</summary>
     private void LoadLetters(IRowReader rows)
@@ -153,7 +160,8 @@ internal sealed partial class Subscription
             var isNew = stored is null;
             if (isNew && !isAtLimit)
             {
-                isAtLimit = !Change(PauseUnlessLetterFits);
+                var anotherFits = Change(PauseUnlessLetterFits);
+                isAtLimit = !anotherFits;
             }
 
             // A new letter beyond the limits waits, and so does an event whose change can't be rendered now.

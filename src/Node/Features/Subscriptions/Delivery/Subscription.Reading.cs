@@ -7,8 +7,12 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
-/// Fills the window from the change log, and reports the subscription's status. The window is the unfinished events
-/// that are in memory. It belongs to the ledger, which records their claims and attempts.
+/// A running subscription on the leader. This part fills its window, the unfinished events in memory, from the change
+/// log. It also reports the subscription's status.
+/// <para>
+/// The window belongs to <c>_ledger</c>, the delivery state, which <c>_gate</c> guards. The signal <c>_readNeeded</c>
+/// wakes the reading task, and <c>_eventsReady</c> wakes the requests that wait for it.
+/// </para>
 /// </content>
 internal sealed partial class Subscription : IEventSink
 {
@@ -16,10 +20,10 @@ internal sealed partial class Subscription : IEventSink
     private static readonly TimeSpan _maxCatchUp = TimeSpan.FromSeconds(2);
 
     // The highest revision that a request has waited for in CatchUpAsync.
-    private long _awaited;
+    private long _awaitedRevision;
 
     // The last revision that the reader had read when it last went to sleep; -1 before the first time.
-    private long _caughtUp = -1;
+    private long _caughtUpRevision = -1;
 
     // Whether the reader stopped because the window was full.
     private bool _waitsForCapacity;
@@ -37,14 +41,17 @@ internal sealed partial class Subscription : IEventSink
         var revision = Store.Applied.Revision;
         lock (_gate)
         {
-            _awaited = Math.Max(_awaited, revision);
+            _awaitedRevision = Math.Max(_awaitedRevision, revision);
         }
 
-        if (Volatile.Read(ref _caughtUp) < revision)
+        if (Volatile.Read(ref _caughtUpRevision) < revision)
         {
             _readNeeded.Raise();
             using var limit = new TimeLimit(_maxCatchUp, _services.Time, cancellation);
-            _ = await WaitUntilAsync(() => _caughtUp >= revision || _ledger.Window.IsFull || _isLost, limit.Token);
+            _ = await WaitUntilAsync(
+                () => _caughtUpRevision >= revision || _ledger.Window.IsFull || _isLost,
+                limit.Token
+            );
         }
     }
 
@@ -57,11 +64,11 @@ internal sealed partial class Subscription : IEventSink
         return Change(ledger => StatusOf(ledger, rows));
     }
 
-    void IEventSink.Add(EventPosition position, EventMetadata facts)
+    void IEventSink.Add(EventPosition position, EventMetadata metadata)
     {
         lock (_gate)
         {
-            _ledger.Window.Add(position, facts);
+            _ledger.Window.Add(position, metadata);
         }
     }
 
@@ -90,7 +97,7 @@ internal sealed partial class Subscription : IEventSink
             Stopped.ThrowIfCancellationRequested();
             // Take the signal's task before reading, so that a wake-up during the read is not lost.
             var needed = _readNeeded.Next;
-            var awaited = Volatile.Read(ref _awaited);
+            var awaited = Volatile.Read(ref _awaitedRevision);
 
             // The parked lanes (keys whose events were skipped while they were blocked) come first, because their
             // events are the oldest.
@@ -110,12 +117,12 @@ internal sealed partial class Subscription : IEventSink
             lock (_gate)
             {
                 // Wake the requests that wait for the reader to catch up, or that must report the loss.
-                if (awaited > _caughtUp || _isLost)
+                if (awaited > _caughtUpRevision || _isLost)
                 {
                     _eventsReady.Raise();
                 }
 
-                _caughtUp = reader.Next - 1;
+                _caughtUpRevision = reader.Next - 1;
             }
 
             await needed.WaitAsync(Stopped);
@@ -148,10 +155,7 @@ internal sealed partial class Subscription : IEventSink
         var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.HasRevision(rows, next);
-        // The lag in seconds is the age of the oldest unfinished change: from the window if it is there, otherwise from
-        // the history.
-        var oldest = ledger.Window.Oldest is { } first && first.Position.Revision == next ? first : null;
-        var since = oldest?.Metadata?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
+        var since = TimeOfOldestChange(ledger.Window, rows, isInHistory: behind > 0 && !isLost);
         var now = _services.Consensus.Clock.GetUtcNow();
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
         // FailingSince is when the current series of failures began; 0 if the last attempt succeeded.
@@ -167,9 +171,8 @@ internal sealed partial class Subscription : IEventSink
             Next = next,
             Lag = new SubscriptionLag(behind, seconds),
             Open = events.Count(),
-            // Claim is 0 for an event that no worker or webhook request has.
-            Claimed = events.Count(static one => one.Claim != 0),
-            Retrying = events.Count(static one => one.HasFailed),
+            Claimed = events.Count(static pending => pending.IsClaimed),
+            Retrying = events.Count(static pending => pending.HasFailed),
             Dead = _storedLetters.Count,
             DeadBytes = _storedLetters.Bytes,
             Held = behind > 0 ? new HistoryHeld(next - 1, seconds, Definition.Hold.TotalSeconds) : null,
@@ -178,6 +181,20 @@ internal sealed partial class Subscription : IEventSink
             Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.DeadLettered),
         };
         return WithLoss(status, isLost, rows);
+    }
+
+    /// <summary>
+    /// When the oldest unfinished change was made, in microseconds since 1970: from the window if it is there, and
+    /// otherwise from the history. Null if neither has it.
+    /// </summary>
+    private static long? TimeOfOldestChange(EventWindow window, IRowReader rows, bool isInHistory)
+    {
+        if (window.Oldest is { Metadata: { } metadata } oldest && oldest.Position.Revision == window.Next)
+        {
+            return metadata.Time;
+        }
+
+        return isInHistory ? ChangeTimes.Of(rows, window.Next) : null;
     }
 
     /// <summary>Marks a status as lost if the position is unknown, or if the history at it was dropped.</summary>

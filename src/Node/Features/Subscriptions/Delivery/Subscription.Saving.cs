@@ -5,13 +5,12 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
-/// Writes progress and dead letters to the log. The <see cref="Ledger"/> has the delivery state in memory, and a new
-/// leader continues from what was saved of it. Subscription.Letters.cs builds and counts the letters. A letter is a
-/// row, and the change that it holds is stored in further rows, its pieces.
+/// A running subscription on the leader. This part writes its progress and its dead letters to the Raft log, so that a
+/// new leader continues from there. It saves at each tick, and when a request needs it (<see cref="SaveAsync"/>).
 /// <para>
-/// <c>WithLedger</c> reads the ledger under its lock. <c>Change</c> does too, but it also handles timeouts and wakes
-/// waiters. <c>_mustRecount</c> is set while a transaction that changes letters has an unknown outcome: the next save
-/// then counts the stored letters again.
+/// The ledger is the delivery state in memory. <c>WithLedger</c> reads it under its lock, and <c>Change</c> changes it.
+/// A dead letter is one row, plus further rows (its pieces) with a copy of its event. <c>_mustRecount</c> is set while
+/// a write of letters has an unknown outcome, so that the next save counts the stored ones again.
 /// </para>
 /// </content>
 internal sealed partial class Subscription
@@ -29,10 +28,7 @@ internal sealed partial class Subscription
     private readonly Signal _ticked = new();
     private readonly ProgressWriter _progressWriter = new();
 
-    // The last saved progress: the position that it had reached, the oldest revision that it still needed, and the
-    // ledger's version, which rises with each change that must be saved. Skipping a change that is no event of this
-    // subscription moves the position, but does not raise the version.
-    private (EventPosition Reached, long Next, long Version) _saved;
+    private SavedState _saved;
 
     // Set by Tick, and consumed by the next periodic save.
     private bool _savesPosition;
@@ -116,7 +112,7 @@ internal sealed partial class Subscription
             // Only every few ticks save the position. The less urgent checks run on the same ticks.
             if (savesPosition)
             {
-                LogIfStopped();
+                PauseIfInvalidAndLog();
                 LogIfProgressDiscarded();
                 Change(IsolateFailingKeys);
             }
@@ -134,26 +130,32 @@ internal sealed partial class Subscription
     {
         if (_services.HistoryRetention is { } retention)
         {
-            // History stays for the node's retention or the subscription's hold, whichever is longer. Shortly before
-            // that ends, the events of failing keys become dead letters, which need no history. The margin covers a
-            // running attempt and writing the letters. It is a tenth of that time, and at most an hour: of 5 hours, an
-            // event may use 4.5, and of 24 hours, 23.
-            var maxAge = retention > Definition.Hold ? retention : Definition.Hold;
-            var margin = TimeSpan.FromTicks(Math.Min(maxAge.Ticks / 10, TimeSpan.TicksPerHour));
-            var oldBefore = _services.Consensus.Clock.GetUtcNow() - maxAge + margin;
+            // Shortly before their history is dropped, the events of failing keys become dead letters, which need none.
+            var oldBefore = _services.Consensus.Clock.GetUtcNow() - MaxAgeOfFailingEvent(retention);
             ledger.DeadLetterOldEvents(oldBefore.ToUnixTimeMilliseconds() * TimeSpan.MicrosecondsPerMillisecond);
         }
 
-        // Parking drops a blocked lane's backlog from the window, to be read again later. With a total order there is
-        // no other lane that would gain, and older state versions can't save which lanes are parked.
+        // Parking drops a blocked key's backlog from memory, to be read again later. With a total order, no other key
+        // would gain from that. And while a member runs an older release, the progress can't record what is parked.
         if (!Definition.HasTotalOrder && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
         {
             ledger.Window.ParkBlockedLanes();
         }
     }
 
+    /// <summary>
+    /// History stays for the node's retention or the subscription's hold, whichever is longer. A failing event may use
+    /// all of that but a margin for a running attempt and for writing its letter: 4.5 of 5 hours, or 23 of 24.
+    /// </summary>
+    private TimeSpan MaxAgeOfFailingEvent(TimeSpan retention)
+    {
+        var kept = retention > Definition.Hold ? retention : Definition.Hold;
+        var margin = TimeSpan.FromTicks(Math.Min(kept.Ticks / 10, TimeSpan.TicksPerHour));
+        return kept - margin;
+    }
+
     /// <summary>Pauses the subscription if it has become invalid, and logs once why it is paused or lost.</summary>
-    private void LogIfStopped()
+    private void PauseIfInvalidAndLog()
     {
         using var rows = Store.Read();
         PauseIfInvalid(rows);
@@ -208,14 +210,14 @@ internal sealed partial class Subscription
 
             // Redelivered letters are those that a replay has delivered, and whose rows must now be removed.
             var stateVersion = _services.Consensus.StateVersion;
-            var (mark, progress, redelivered) = WithLedger(ledger =>
+            var (state, progress, redelivered) = WithLedger(ledger =>
                 (
-                    MarkOf(ledger),
+                    StateOf(ledger),
                     _progressWriter.Encode(ledger, becomingLetters, stateVersion),
                     ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()
                 )
             );
-            var redeliveredLetters = FindLetters(redelivered);
+            var lettersToRemove = FindLetters(redelivered);
             _mustRecount |= redelivered.Count > 0;
             List<Operation> rows =
             [
@@ -229,21 +231,20 @@ internal sealed partial class Subscription
             }
 
             _progressWriter.Confirm();
-            _saved = mark;
+            _saved = state;
             if (rows.Count == 0)
             {
                 // No letters were written or removed, so none is left for another round.
                 return true;
             }
 
-            OnLettersSaved(becomingLetters, redelivered, redeliveredLetters);
+            OnLettersSaved(becomingLetters, redelivered, lettersToRemove);
         }
     }
 
-    private bool IsSaved(Ledger ledger) => ledger.RedeliveredLetters.Count == 0 && MarkOf(ledger) == _saved;
+    private bool IsSaved(Ledger ledger) => ledger.RedeliveredLetters.Count == 0 && StateOf(ledger) == _saved;
 
-    private static (EventPosition Reached, long Next, long Version) MarkOf(Ledger ledger) =>
-        (ledger.Window.Reached, ledger.Window.Next, ledger.Version);
+    private static SavedState StateOf(Ledger ledger) => new(ledger.Window.Reached, ledger.Window.Next, ledger.Version);
 
     /// <summary>Removes as many pieces from the start of a list as fit one transaction, and returns them.</summary>
     private static List<Operation.Put> TakeFirstPieces(List<Operation.Put> pieces)
@@ -304,4 +305,10 @@ internal sealed partial class Subscription
 
         return proposal is Proposal.Done { Outcome: Outcome.Transacted };
     }
+
+    /// <summary>Identifies a state of the ledger, to tell whether it has changed since the last save.</summary>
+    /// <param name="Reached">How far the change log was read. It also moves past changes that are no events.</param>
+    /// <param name="Next">The oldest revision that is still needed.</param>
+    /// <param name="Version">The ledger's version, which rises with each change that must be saved.</param>
+    private readonly record struct SavedState(EventPosition Reached, long Next, long Version);
 }

@@ -90,7 +90,7 @@ internal sealed partial class Subscription : IDeliveries
         // A subscription from before state version 6 keeps the shared form of event ids, which its receivers know.
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
         _start = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
-        _saved = (_start.Reached, _start.Next, Version: 0);
+        _saved = new SavedState(_start.Reached, _start.Next, Version: 0);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
@@ -98,7 +98,7 @@ internal sealed partial class Subscription : IDeliveries
         // for as long as the jump.
         _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
-        // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
+        // The ledger has the saved events now. Keep only the position, where the reader of the change log starts.
         _start = _start with
         {
             Reached = _ledger.Window.NextNeeded,
@@ -107,12 +107,7 @@ internal sealed partial class Subscription : IDeliveries
         };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
-        // The window's letters are dead letters that are being replayed. LoadLetters has given metadata to those that
-        // are still stored. The others were deleted, so they are finished.
-        _ledger
-            .Window.Letters.Where(static letter => letter.Metadata is null)
-            .ToList()
-            .ForEach(_ledger.Window.Finish);
+        FinishDeletedLetters();
         PauseIfInvalid(rows);
     }
 
@@ -191,15 +186,7 @@ internal sealed partial class Subscription : IDeliveries
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         try
         {
-            // Render reads an event's rows from the history. It returns null if they are gone, or memory is short.
-            while (
-                rendered.Count < events.Count
-                && renderer.Bytes < BatchBytes
-                && renderer.Render(events[rendered.Count]) is { } one
-            )
-            {
-                rendered.Add(one);
-            }
+            RenderBatch(renderer, events, rendered);
         }
         catch
         {
@@ -313,6 +300,23 @@ internal sealed partial class Subscription : IDeliveries
     }
 
     /// <summary>
+    /// Reads the events' rows from the history, in order. It stops when the batch is full, memory is short, or an
+    /// event's history is gone.
+    /// </summary>
+    private static void RenderBatch(EventRenderer renderer, List<PendingEvent> events, List<DeliveredEvent> rendered)
+    {
+        foreach (var pending in events)
+        {
+            if (renderer.Bytes >= BatchBytes || renderer.Render(pending) is not { } delivered)
+            {
+                return;
+            }
+
+            rendered.Add(delivered);
+        }
+    }
+
+    /// <summary>
     /// Pauses progress that comes from another cluster's backup, because a copy of production must not call
     /// production's receivers. It also drops the claims, because the old cluster's workers are gone.
     /// </summary>
@@ -331,15 +335,26 @@ internal sealed partial class Subscription : IDeliveries
         };
     }
 
+    /// <summary>
+    /// Finishes the dead letters that the former leader was replaying, but that were deleted since. They are the ones
+    /// for which <see cref="LoadLetters"/> has found no metadata.
+    /// </summary>
+    private void FinishDeletedLetters()
+    {
+        var window = _ledger.Window;
+        window.Letters.Where(static letter => letter.Metadata is null).ToList().ForEach(window.Finish);
+    }
+
+    /// <summary>Waits for the memory that the last claim lacked, if any, and then until events are ready.</summary>
     private async ValueTask<bool> WaitToClaimAsync(Func<bool> isReady, CancellationToken cancellation)
     {
         if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
         {
             // Wait in the pool's queue. The claim that follows reserves the memory that is released here.
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Stopped);
+            using var cancelledOrStopped = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Stopped);
             using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
             await memory
-                .ResizeAsync(bytes, either.Token)
+                .ResizeAsync(bytes, cancelledOrStopped.Token)
                 .AsTask()
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -352,7 +367,7 @@ internal sealed partial class Subscription : IDeliveries
     {
         while (!cancellation.IsCancellationRequested)
         {
-            Task offered;
+            Task wakeUp;
             lock (_gate)
             {
                 if (Stopped.IsCancellationRequested || condition())
@@ -360,10 +375,10 @@ internal sealed partial class Subscription : IDeliveries
                     return !Stopped.IsCancellationRequested;
                 }
 
-                offered = _eventsReady.Next;
+                wakeUp = _eventsReady.Next;
             }
 
-            await offered.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await wakeUp.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return false;

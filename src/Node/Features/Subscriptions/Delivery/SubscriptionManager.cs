@@ -121,15 +121,21 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     /// <summary>All subscriptions as they are defined now, by name; none on a node that does not lead.</summary>
     public List<Subscription> FindAll() =>
         // The running ones are looked up too, so that those whose definitions were deleted are ended.
-        [.. Names().Union(Served().Select(static one => one.Name)).Select(Find).OfType<Subscription>()];
+        [
+            .. DefinedNames()
+                .Union(Served().Select(static subscription => subscription.Name))
+                .Select(Find)
+                .OfType<Subscription>(),
+        ];
 
     /// <summary>The status of all subscriptions; none on a node that does not lead.</summary>
-    public List<SubscriptionStatus> GetStatuses() => Served().ConvertAll(static one => one.GetStatus());
+    public List<SubscriptionStatus> GetStatuses() =>
+        Served().ConvertAll(static subscription => subscription.GetStatus());
 
     /// <summary>Saves how far each subscription has read, so that none holds history that it does not need.</summary>
     public async Task SavePositionsAsync(CancellationToken cancellation)
     {
-        if (Names().Count > 0 && await LeadsAsync(confirms: false, cancellation))
+        if (DefinedNames().Count > 0 && await LeadsAsync(confirms: false, cancellation))
         {
             await Task.WhenAll(
                 FindAll()
@@ -152,7 +158,9 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     private Subscription? Find(string name) => TryFind(name, out var found) ? found : null;
 
-    private List<string> Names()
+    private bool HasSubscriptions() => Served().Count > 0 || DefinedNames().Count > 0;
+
+    private List<string> DefinedNames()
     {
         using var rows = services.Hub.Store.Read();
         return SubscriptionRow.Names(rows);
@@ -176,14 +184,9 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
             for (var ticks = 0L; ; ticks++)
             {
                 var isCheckTick = ticks % TicksPerCheck == 0;
-                if (
-                    isCheckTick
-                    && (Served().Count > 0 || Names().Count > 0)
-                    && await LeadsAsync(confirms: false, leadershipEnded)
-                )
+                if (isCheckTick && HasSubscriptions() && await LeadsAsync(confirms: false, leadershipEnded))
                 {
-                    // Finding the subscriptions starts the new ones, reloads the changed ones and ends the deleted
-                    // ones.
+                    // As a side effect, this starts the new ones, reloads the changed ones and ends the deleted ones.
                     _ = FindAll();
                 }
 

@@ -32,20 +32,19 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);
 
     /// <summary>Whether a window of a size may read one more event.</summary>
-    public bool MayGrow(long bytes, bool hasConsumers)
-    {
-        if (bytes >= SmallWindow)
+    public bool MayGrow(long bytes, bool hasConsumers) =>
+        (IsSmall: bytes < SmallWindow, hasConsumers) switch
         {
-            // With consumers, it must leave the last quarter free, and as much again as it has itself. So no single
-            // window takes the memory of the others. Without consumers, it must leave half of the pool free.
-            return hasConsumers ? bytes < AvailableBeforeLastQuarter : pool.Available > Total / 2;
-        }
+            // A large window leaves the last quarter free, and as much again as it has itself. So no single window
+            // takes the memory of the others.
+            (IsSmall: false, hasConsumers: true) => bytes < AvailableBeforeLastQuarter,
+            (IsSmall: false, hasConsumers: false) => pool.Available > Total / 2,
 
-        // A small window may grow even when the pool is short. But one key can be far longer than a small window, so
-        // there is a limit too: with consumers, until the pool is overdrawn by its own size; without, until only an
-        // eighth is free.
-        return pool.Available > (hasConsumers ? -Total : Total / 8);
-    }
+            // A small window may grow when the pool is short, and with consumers even overdraw it. It still needs a
+            // limit, because one event with a long key can be far larger than a small window.
+            (IsSmall: true, hasConsumers: true) => pool.Available > -Total,
+            (IsSmall: true, hasConsumers: false) => pool.Available > Total / 8,
+        };
 
     /// <summary>Whether dead letters that take so many bytes may be added.</summary>
     public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < AvailableBeforeLastQuarter;

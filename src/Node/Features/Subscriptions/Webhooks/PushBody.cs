@@ -35,35 +35,22 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
     public PushBody Make(IReadOnlyList<DeliveredEvent> events)
     {
         var length = 0;
-        foreach (var one in events)
+        foreach (var delivered in events)
         {
-            length += one.Json.Length + EnvelopeBytes;
-            length += format == EventFormat.Debezium ? BytesPerKeyByte * one.Key.Length : 0;
+            length += delivered.Json.Length + EnvelopeBytes;
+            length += format == EventFormat.Debezium ? BytesPerKeyByte * delivered.Key.Length : 0;
         }
 
         var body = new ArrayBufferWriter<byte>(length);
-        // The plain format wraps the events: {"type":"raftcluster.row.insert","timestamp":…,"data":…}. A batch has the
-        // type "raftcluster.batch". Here and below, writing default writes nothing.
         if (format == EventFormat.Json)
         {
-            var first = EventFields.Read(events[0].Json.Span);
-            body.Write("{\"type\":\"raftcluster."u8);
-            body.Write(inBatches ? "batch"u8 : "row."u8);
-            body.Write(inBatches ? default : first.Operation);
-            body.Write("\",\"timestamp\":"u8);
-            body.Write(first.At);
-            body.Write(",\"data\":"u8);
+            WriteEnvelope(body, events);
         }
-
-        body.Write(inBatches ? "["u8 : default);
-        for (var at = 0; at < events.Count; at++)
+        else
         {
-            body.Write(at > 0 ? ","u8 : default);
-            Write(body, events[at].Json.Span);
+            WriteEvents(body, events);
         }
 
-        body.Write(inBatches ? "]"u8 : default);
-        body.Write(format == EventFormat.Json ? "}"u8 : default);
         return new PushBody(IdOf(events), ContentType, body.WrittenMemory);
     }
 
@@ -87,13 +74,51 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
         }
 
         var ids = new StringBuilder();
-        foreach (var one in events)
+        foreach (var delivered in events)
         {
-            ids.Append(one.Id).Append(' ');
+            ids.Append(delivered.Id).Append(' ');
         }
 
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes(ids.ToString()));
         return $"{events[0].Id}_{Convert.ToHexStringLower(hash.AsSpan(0, 8))}";
+    }
+
+    /// <summary>
+    /// The plain format wraps the events: <c>{"type":"raftcluster.row.insert","timestamp":…,"data":…}</c>. A batch has
+    /// the type <c>raftcluster.batch</c>.
+    /// </summary>
+    private void WriteEnvelope(ArrayBufferWriter<byte> body, IReadOnlyList<DeliveredEvent> events)
+    {
+        var first = EventFields.Read(events[0].Json.Span);
+        body.Write("{\"type\":\"raftcluster."u8);
+        if (inBatches)
+        {
+            body.Write("batch"u8);
+        }
+        else
+        {
+            body.Write("row."u8);
+            body.Write(first.Operation);
+        }
+
+        body.Write("\",\"timestamp\":"u8);
+        body.Write(first.At);
+        body.Write(",\"data\":"u8);
+        WriteEvents(body, events);
+        body.Write("}"u8);
+    }
+
+    /// <summary>Writes the one event, or for batches a JSON array of all.</summary>
+    private void WriteEvents(ArrayBufferWriter<byte> body, IReadOnlyList<DeliveredEvent> events)
+    {
+        body.Write(inBatches ? "["u8 : ""u8);
+        for (var index = 0; index < events.Count; index++)
+        {
+            body.Write(index > 0 ? ","u8 : ""u8);
+            Write(body, events[index].Json.Span);
+        }
+
+        body.Write(inBatches ? "]"u8 : ""u8);
     }
 
     private void Write(ArrayBufferWriter<byte> body, ReadOnlySpan<byte> json)

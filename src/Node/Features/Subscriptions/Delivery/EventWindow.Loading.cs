@@ -1,0 +1,110 @@
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <content>
+/// The window is the unfinished events of a subscription that the leader has in memory. This part restores it from the
+/// saved progress, on a new leader.
+/// <para>
+/// For example, the events 1 to 5 were handed out, and 2 and 4 are unfinished. The progress is "reached 6, open 2 and
+/// 4". The constructor restores 2 and 4 without their keys, and queues them in <c>_awaitingMetadata</c>. It sets
+/// <c>_readUpTo</c> and <c>_savedUpTo</c>, from which on events are new, to 6. The reader of the change log then starts
+/// at 2, supplies the keys of 2 and 4, and adds new events from 6 on.
+/// </para>
+/// <para>
+/// Progress that can't be restored is discarded, by moving those two positions back. That delivers finished events
+/// again, but loses none.
+/// </para>
+/// </content>
+internal sealed partial class EventWindow
+{
+    /// <summary>Resumes from saved progress.</summary>
+    /// <param name="saved">The progress.</param>
+    /// <param name="laneRule">A hash of the definition's options that assign events to lanes.</param>
+    /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
+    public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)
+    {
+        _budget = budget;
+        _laneRule = laneRule;
+        Lanes = new Lanes(MarkChanged);
+        _readUpTo = _savedUpTo = saved.Reached;
+
+        // A parked lane is a key whose events from some position on were skipped, and must still be read.
+        foreach (var (lane, from) in saved.Parked)
+        {
+            Parked.Park(lane, from);
+        }
+
+        // If the definition now assigns lanes differently, the saved lane numbers mean nothing, so read again from the
+        // oldest parked position.
+        if (saved.LaneRule != laneRule && !saved.Parked.IsEmpty)
+        {
+            DiscardFrom(saved.Parked.Min(static lane => lane.From));
+        }
+
+        foreach (var open in saved.Open)
+        {
+            Load(open);
+        }
+    }
+
+    private bool HasMemoryForSavedEvent => _budget is null || _budget.MayLoad(Bytes);
+
+    private void Load(OpenEvent open)
+    {
+        var hasMemory = HasMemoryForSavedEvent;
+        if (open.IsDeadLetter)
+        {
+            // A dead letter that was being replayed. Without memory it is left out, and stays a dead letter.
+            if (hasMemory)
+            {
+                Insert(Restore(open));
+            }
+
+            return;
+        }
+
+        // The progress was discarded from an earlier position on, so this event will be read as a new one.
+        if (open.Place >= _readUpTo)
+        {
+            return;
+        }
+
+        if (!hasMemory)
+        {
+            // Skipping the event would lose it, so read everything from it on again.
+            HasDiscardedProgress = true;
+            _readUpTo = _savedUpTo = open.Place;
+            Parked.DiscardFrom(open.Place);
+            return;
+        }
+
+        var pending = Restore(open);
+        Insert(pending);
+        _awaitingMetadata.Enqueue(pending);
+    }
+
+    private static PendingEvent Restore(OpenEvent open) =>
+        new(open.Place, open.IsDeadLetter)
+        {
+            Attempts = open.Attempts,
+            Due = open.Due,
+            Claim = open.Claim,
+            ReturnedByClaim = open.Returned,
+        };
+
+    /// <summary>
+    /// Discards the saved progress from a position on, with all saved events that still await their metadata. None of
+    /// those may be before the position.
+    /// </summary>
+    private void DiscardFrom(EventPosition position)
+    {
+        while (_awaitingMetadata.TryDequeue(out var saved))
+        {
+            Finish(saved);
+        }
+
+        Parked.DiscardFrom(position);
+        _readUpTo = _savedUpTo = position;
+    }
+}
