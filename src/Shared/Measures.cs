@@ -45,25 +45,25 @@ internal static class Measures
     {
         time = default;
         var ticks = 0m;
-        var unitBefore = decimal.MaxValue;
+        var previousUnit = decimal.MaxValue;
         for (text = text.Trim(' '); text.Length > 0; text = text.TrimStart(' '))
         {
             // 1h30m: each unit is smaller than the one before.
             if (
                 !TryReadNumberAndUnit(ref text, out var number, out var word)
                 || TicksPerUnit(word) is not { } unit
-                || unit >= unitBefore
+                || unit >= previousUnit
             )
             {
                 return false;
             }
 
             ticks += number * unit;
-            unitBefore = unit;
+            previousUnit = unit;
         }
 
         // If no unit was read, the text was empty.
-        if (unitBefore == decimal.MaxValue || ticks > TimeSpan.MaxValue.Ticks)
+        if (previousUnit == decimal.MaxValue || ticks > TimeSpan.MaxValue.Ticks)
         {
             return false;
         }
@@ -132,20 +132,8 @@ internal static class Measures
     {
         var digits = text.IndexOfAnyExcept(_digits);
         digits = digits < 0 ? text.Length : digits;
-        number = 0;
         word = default;
-        // With at most 15 digits, no product with a unit overflows a decimal. The point needs a digit on each side.
-        if (
-            digits is 0 or > 15
-            || text[0] == '.'
-            || text[digits - 1] == '.'
-            || !decimal.TryParse(
-                text[..digits],
-                NumberStyles.AllowDecimalPoint,
-                CultureInfo.InvariantCulture,
-                out number
-            )
-        )
+        if (!TryParseNumber(text[..digits], out number))
         {
             return false;
         }
@@ -156,6 +144,18 @@ internal static class Measures
         word = text[..end];
         text = text[end..];
         return true;
+    }
+
+    private static bool TryParseNumber(ReadOnlySpan<char> digits, out decimal number)
+    {
+        number = 0;
+        // With at most 15 digits, no product with a unit overflows a decimal. The point needs a digit on each side.
+        if (digits.Length is 0 or > 15 || digits[0] == '.' || digits[^1] == '.')
+        {
+            return false;
+        }
+
+        return decimal.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out number);
     }
 
     private static decimal? TicksPerUnit(ReadOnlySpan<char> word)

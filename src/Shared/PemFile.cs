@@ -21,13 +21,13 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     /// <param name="content">What is in the file.</param>
     public static PemFile Read(ReadOnlySpan<byte> content)
     {
-        var read = new X509Certificate2Collection();
+        var certificates = new X509Certificate2Collection();
         var unreadable = new List<string>();
         var text = AsciiOf(content);
         var number = 0;
-        for (var at = 0; (at = text.IndexOf(Begin, at, StringComparison.Ordinal)) >= 0; at += Begin.Length)
+        for (var start = NextBlock(text, 0); start >= 0; start = NextBlock(text, start + Begin.Length))
         {
-            var label = Label(text, at + Begin.Length);
+            var label = Label(text, start + Begin.Length);
             if (!label.EndsWith("CERTIFICATE", StringComparison.Ordinal))
             {
                 continue;
@@ -36,13 +36,12 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
             number++;
             try
             {
-                read.Add(
-                    X509CertificateLoader.LoadCertificate(Body(text, at + Begin.Length + label.Length + Dashes.Length))
-                );
+                var bodyStart = start + Begin.Length + label.Length + Dashes.Length;
+                certificates.Add(X509CertificateLoader.LoadCertificate(Body(text, bodyStart)));
             }
             catch (Exception damaged) when (damaged is CryptographicException or FormatException)
             {
-                var line = text.AsSpan(0, at).Count('\n') + 1;
+                var line = text.AsSpan(0, start).Count('\n') + 1;
                 unreadable.Add($"certificate {number}, which begins in line {line}, can't be read");
             }
         }
@@ -50,10 +49,10 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         // A file without PEM certificates may be one in binary form (DER), as Windows saves it. That starts with 0x30.
         if (number == 0 && content is [0x30, ..])
         {
-            ReadDer(content, read);
+            ReadDer(content, certificates);
         }
 
-        return new PemFile(read, unreadable);
+        return new PemFile(certificates, unreadable);
     }
 
     /// <summary>Normalizes a PEM file for .NET's own methods: each block starts on a new line.</summary>
@@ -67,11 +66,11 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private static string AsciiOf(ReadOnlySpan<byte> content)
     {
         var text = new StringBuilder(content.Length);
-        foreach (var one in content)
+        foreach (var code in content)
         {
-            if (one is > 0 and < 0x80)
+            if (code is > 0 and < 0x80)
             {
-                text.Append((char)one);
+                text.Append((char)code);
             }
         }
 
@@ -82,17 +81,20 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private static bool IsCommentedOut(string line) =>
         line.TrimStart().StartsWith('#') && line.TrimStart('#', ' ', '\t').StartsWith(Begin, StringComparison.Ordinal);
 
-    private static void ReadDer(ReadOnlySpan<byte> der, X509Certificate2Collection read)
+    private static void ReadDer(ReadOnlySpan<byte> der, X509Certificate2Collection certificates)
     {
         try
         {
-            read.Add(X509CertificateLoader.LoadCertificate(der));
+            certificates.Add(X509CertificateLoader.LoadCertificate(der));
         }
         catch (CryptographicException)
         {
             // The file only starts like DER, and contains no certificate.
         }
     }
+
+    /// <summary>The index of the next BEGIN line; -1 for none.</summary>
+    private static int NextBlock(string text, int from) => text.IndexOf(Begin, from, StringComparison.Ordinal);
 
     /// <summary>The word after BEGIN, such as CERTIFICATE; empty if no dashes end it on the same line.</summary>
     private static string Label(string text, int from) =>
@@ -107,7 +109,7 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private static byte[] Body(string text, int from)
     {
         var end = text.IndexOf(End, from, StringComparison.Ordinal);
-        var next = text.IndexOf(Begin, from, StringComparison.Ordinal);
+        var next = NextBlock(text, from);
         return end < 0 || (next >= 0 && next < end)
             ? throw new FormatException()
             : Convert.FromBase64String(text[from..end]);

@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class Names
 {
-    private static readonly Known?[] Recent = new Known?[64];
+    private static readonly CachedName?[] Recent = new CachedName?[64];
 
     /// <summary>The name; null for an empty one.</summary>
     public static string? OrNull(ReadOnlySpan<byte> utf8) => utf8.IsEmpty ? null : Of(utf8);
@@ -18,15 +18,15 @@ internal static class Names
     {
         // A slot is replaced atomically, so a race at worst creates the same string twice.
         ref var slot = ref Recent[XxHash3.HashToUInt64(utf8) % (ulong)Recent.Length];
-        var known = Volatile.Read(ref slot);
-        if (known is null || !utf8.SequenceEqual(known.Utf8))
+        var cached = Volatile.Read(ref slot);
+        if (cached is null || !utf8.SequenceEqual(cached.Utf8))
         {
-            known = new Known(utf8.ToArray(), Encoding.UTF8.GetString(utf8));
-            Volatile.Write(ref slot, known);
+            cached = new CachedName(utf8.ToArray(), Encoding.UTF8.GetString(utf8));
+            Volatile.Write(ref slot, cached);
         }
 
-        return known.Name;
+        return cached.Name;
     }
 
-    private sealed record Known(byte[] Utf8, string Name);
+    private sealed record CachedName(byte[] Utf8, string Name);
 }

@@ -20,18 +20,19 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     /// <inheritdoc cref="BaseEvictions"/>
     public const int EvictionsPerOutcome = 2;
 
+    // The options of the last outcome that the current entry has stored (null for none), and how many it has stored.
     private IdempotencyOptions? _lastOptions;
     private int _storedInEntry;
 
     // The last key that was looked up and not found. Storing its outcome needs no second lookup.
-    private (string? Name, byte[] Key) _missing = (null, []);
+    private (string? Name, byte[] Key) _lastMiss = (null, []);
 
     /// <summary>Begins an entry.</summary>
     public void Begin()
     {
         _lastOptions = null;
         _storedInEntry = 0;
-        _missing = (null, []);
+        _lastMiss = (null, []);
     }
 
     /// <summary>Returns the stored outcome of a request; null if there is none or it has expired.</summary>
@@ -46,8 +47,9 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     public void Store(IdempotencyOptions options, long now, Outcome outcome)
     {
         // If Find has just missed this key, its bytes are known, and there is no expired record to remove.
-        var key = _missing.Key;
-        if (!ReferenceEquals(_missing.Name, options.Key))
+        var key = _lastMiss.Key;
+        var wasJustMissed = ReferenceEquals(_lastMiss.Name, options.Key);
+        if (!wasJustMissed)
         {
             key = Encoding.UTF8.GetBytes(options.Key);
             if (records.Find(key) is { } expired)
@@ -56,7 +58,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
             }
         }
 
-        _missing = (null, []);
+        _lastMiss = (null, []);
 
         records.Store(key, now, new StoredOutcome(now, options.RequestHash, outcome).ToRecord());
         _lastOptions = options;
@@ -73,24 +75,16 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
             return;
         }
 
-        for (
-            var left = BaseEvictions + (EvictionsPerOutcome * _storedInEntry);
-            left > 0 && records.Oldest() is { } oldest;
-            left--
-        )
+        var evictionsLeft = BaseEvictions + (EvictionsPerOutcome * _storedInEntry);
+        while (evictionsLeft > 0 && records.Oldest() is { } oldest && MustEvict(oldest, options, now))
         {
-            if (
-                records.Count <= options.KeepAtMost
-                && records.Bytes <= MaximumBytes
-                && !IsExpired(oldest.Time, options, now)
-            )
-            {
-                return;
-            }
-
             records.Forget(oldest);
+            evictionsLeft--;
         }
     }
+
+    private bool MustEvict(in OutcomeRecordInfo oldest, IdempotencyOptions options, long now) =>
+        records.Count > options.KeepAtMost || records.Bytes > MaximumBytes || IsExpired(oldest.Time, options, now);
 
     // The times are in microseconds, and the limit in milliseconds. Divide the age, because multiplying the limit could
     // overflow.
@@ -106,7 +100,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     {
         var key = Encoding.UTF8.GetBytes(options.Key);
         var record = records.Find(key);
-        _missing = record is null ? (options.Key, key) : (null, []);
+        _lastMiss = record is null ? (options.Key, key) : (null, []);
         return record is null ? null : StoredOutcome.Read(record);
     }
 }

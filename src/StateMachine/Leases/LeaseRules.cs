@@ -47,7 +47,7 @@ internal static class LeaseRules
     {
         var ended = new HashSet<long>();
         var locks = new List<byte[]>();
-        var found = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
+        var seenLocks = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
         var deletedRows = 0L;
         foreach (var id in ids)
         {
@@ -56,25 +56,7 @@ internal static class LeaseRules
                 continue;
             }
 
-            foreach (var (table, key) in rows.RowsOfLease(id))
-            {
-                // A lock's row is listed with the leases of its holder and of all its waiters. So it is only detached
-                // from this lease here, and updated below.
-                if (table == SystemTables.Locks)
-                {
-                    var name = key.ToArray();
-                    if (found.Add(name))
-                    {
-                        locks.Add(name);
-                    }
-
-                    rows.Detach(id, table, key.Span);
-                }
-                else if (rows.Delete(table, key.Span))
-                {
-                    deletedRows++;
-                }
-            }
+            deletedRows += RemoveRows(rows, id, locks, seenLocks);
 
             // This does nothing for an implicit lease, which was already deleted with its last row.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
@@ -87,5 +69,39 @@ internal static class LeaseRules
         }
 
         return (ended.Count, deletedRows);
+    }
+
+    /// <summary>
+    /// Deletes the rows of a lease, and returns how many. A lock's row is listed with the leases of its holder and of
+    /// all its waiters, so it is only detached from this lease. The lock is added to <paramref name="locks"/>, unless
+    /// <paramref name="seenLocks"/> shows that it is there already.
+    /// </summary>
+    private static long RemoveRows(
+        ITransactionRows rows,
+        long lease,
+        List<byte[]> locks,
+        HashSet<ReadOnlyMemory<byte>> seenLocks
+    )
+    {
+        var deletedRows = 0L;
+        foreach (var (table, key) in rows.RowsOfLease(lease))
+        {
+            if (table == SystemTables.Locks)
+            {
+                var name = key.ToArray();
+                if (seenLocks.Add(name))
+                {
+                    locks.Add(name);
+                }
+
+                rows.Detach(lease, table, key.Span);
+            }
+            else if (rows.Delete(table, key.Span))
+            {
+                deletedRows++;
+            }
+        }
+
+        return deletedRows;
     }
 }

@@ -23,8 +23,8 @@ internal sealed class Guards
     private readonly Dictionary<string, ImmutableArray<Guard>> _guardsByLock = [];
 
     // The index, by the table's name in UTF-8. The second field looks a name up in it without allocating an array.
-    private readonly Dictionary<byte[], Guarded> _tables = new(Bytes.Comparer);
-    private readonly Dictionary<byte[], Guarded>.AlternateLookup<ReadOnlySpan<byte>> _tablesBySpan;
+    private readonly Dictionary<byte[], TableGuards> _tables = new(ByBytes.Comparer);
+    private readonly Dictionary<byte[], TableGuards>.AlternateLookup<ReadOnlySpan<byte>> _tablesBySpan;
     private long _memory;
 
     public Guards() => _tablesBySpan = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
@@ -52,10 +52,10 @@ internal sealed class Guards
             }
         }
 
-        if (!value.IsEmpty && LockRow.Read(value) is { Guards.IsEmpty: false } now)
+        if (!value.IsEmpty && LockRow.Read(value) is { Guards.IsEmpty: false } lockRow)
         {
-            _guardsByLock.Add(name, now.Guards);
-            foreach (var guard in now.Guards)
+            _guardsByLock.Add(name, lockRow.Guards);
+            foreach (var guard in lockRow.Guards)
             {
                 Add(name, guard);
                 Interlocked.Add(ref _memory, MemoryOf(name, guard));
@@ -77,7 +77,7 @@ internal sealed class Guards
             return null;
         }
 
-        var first = (string?)null;
+        var firstLock = (string?)null;
         foreach (var (length, prefixes) in guarded.ByLength)
         {
             // The lengths ascend, so no further prefix can match.
@@ -88,11 +88,11 @@ internal sealed class Guards
 
             if (prefixes.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key[..length], out var locks))
             {
-                first = FirstWithoutFence(first, locks, fences);
+                firstLock = FirstWithoutFence(firstLock, locks, fences);
             }
         }
 
-        return first;
+        return firstLock;
     }
 
     /// <summary>
@@ -116,19 +116,19 @@ internal sealed class Guards
             return null;
         }
 
-        var first = (string?)null;
+        var firstLock = (string?)null;
         foreach (var prefixes in guarded.ByLength.Values)
         {
             foreach (var (prefix, locks) in prefixes)
             {
                 if (Overlaps(start, end, prefix))
                 {
-                    first = FirstWithoutFence(first, locks, fences);
+                    firstLock = FirstWithoutFence(firstLock, locks, fences);
                 }
             }
         }
 
-        return first;
+        return firstLock;
     }
 
     /// <summary>
@@ -148,16 +148,16 @@ internal sealed class Guards
         && (start.SequenceCompareTo(prefix) <= 0 || start.StartsWith(prefix));
 
     /// <summary>
-    /// Returns the smaller of <paramref name="first"/>, the result so far, and the first of the locks without a fence.
-    /// Choosing by name makes all replicas report the same lock.
+    /// Returns the smaller of <paramref name="firstLock"/>, the result so far, and the first of the locks without a
+    /// fence. Choosing by name makes all replicas report the same lock.
     /// </summary>
-    private static string? FirstWithoutFence(string? first, SortedSet<string> locks, ReadOnlySpan<Fence> fences)
+    private static string? FirstWithoutFence(string? firstLock, SortedSet<string> locks, ReadOnlySpan<Fence> fences)
     {
         foreach (var name in locks)
         {
-            if (first is not null && string.CompareOrdinal(first, name) <= 0)
+            if (firstLock is not null && string.CompareOrdinal(firstLock, name) <= 0)
             {
-                return first;
+                return firstLock;
             }
 
             if (!HasFence(name, fences))
@@ -166,7 +166,7 @@ internal sealed class Guards
             }
         }
 
-        return first;
+        return firstLock;
     }
 
     private static bool HasFence(string name, ReadOnlySpan<Fence> fences)
@@ -188,12 +188,12 @@ internal sealed class Guards
         var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
         if (!_tables.TryGetValue(table, out var guarded))
         {
-            _tables.Add(table, guarded = new Guarded([]));
+            _tables.Add(table, guarded = new TableGuards([]));
         }
 
         if (!guarded.ByLength.TryGetValue(prefix.Length, out var prefixes))
         {
-            guarded.ByLength.Add(prefix.Length, prefixes = new Dictionary<byte[], SortedSet<string>>(Bytes.Comparer));
+            guarded.ByLength.Add(prefix.Length, prefixes = new Dictionary<byte[], SortedSet<string>>(ByBytes.Comparer));
         }
 
         if (!prefixes.TryGetValue(prefix, out var locks))
@@ -228,11 +228,11 @@ internal sealed class Guards
     }
 
     /// <summary>The locks of each guarded prefix of a table, shorter prefixes first.</summary>
-    private sealed record Guarded(SortedDictionary<int, Dictionary<byte[], SortedSet<string>>> ByLength);
+    private sealed record TableGuards(SortedDictionary<int, Dictionary<byte[], SortedSet<string>>> ByLength);
 
-    private sealed class Bytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
+    private sealed class ByBytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
     {
-        public static readonly Bytes Comparer = new();
+        public static readonly ByBytes Comparer = new();
 
         public bool Equals(byte[]? left, byte[]? right) => left.AsSpan().SequenceEqual(right);
 

@@ -25,22 +25,28 @@ internal static class LockRules
         var after = before with { Waiters = before.Waiters.RemoveAll(waiter => ended.Contains(waiter.Lease)) };
         if (before.Holder is { } holder && ended.Contains(holder.Lease))
         {
-            after = after.Waiters is [var first, ..]
-                ? after with
-                {
-                    Guards = Union(after.Guards, first.Guards),
-                    // The revision plus the offset.
-                    Fence = rows.NewId,
-                    Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
-                    Waiters = after.Waiters.RemoveAt(0),
-                }
-                : after with
-                {
-                    Holder = null,
-                };
+            after = PassToFirstWaiter(rows, after);
         }
 
         Save(rows, key, after);
+    }
+
+    /// <summary>Grants a lock to its first waiter, under a new fence. Without waiters, it becomes free.</summary>
+    private static LockRow PassToFirstWaiter(ITransactionRows rows, LockRow row)
+    {
+        if (row.Waiters is not [var first, ..])
+        {
+            return row with { Holder = null };
+        }
+
+        return row with
+        {
+            Guards = Union(row.Guards, first.Guards),
+            // The revision plus the offset.
+            Fence = rows.NewId,
+            Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
+            Waiters = row.Waiters.RemoveAt(0),
+        };
     }
 
     /// <summary>The fence of a lock's present holder.</summary>

@@ -66,12 +66,7 @@ public abstract partial record Operation
             var key = Encoding.UTF8.GetBytes(Name);
             var row = LockRules.Read(rows, Name);
             var guards = Guards.IsDefault ? [] : Guards;
-            // Count the waiters' guards too: they are added when a waiter gets the lock, and that must not fail.
-            var allGuards = row.Waiters.Aggregate(
-                LockRules.Union(row.Guards, guards),
-                (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards)
-            );
-            if (allGuards.Length > LockRow.MaximumGuards)
+            if (CountAllGuards(row, guards) > LockRow.MaximumGuards)
             {
                 return context.Fail(
                     FailureKind.OutOfRange,
@@ -102,16 +97,7 @@ public abstract partial record Operation
                 return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
             }
 
-            var waiter = new LockWaiter(Owner, CreateLease(rows, key), rows.Time, guards);
-            row = row with { Waiters = row.Waiters.Add(waiter) };
-            // Save returns the length of the row. A failure discards the whole transaction, and the result below with
-            // it.
-            if (LockRules.Save(rows, key, row) > LockRow.MaximumLength)
-            {
-                rows.Fail(FailureKind.OutOfRange, "those who wait for the lock ask for too many guards");
-            }
-
-            return Queued(row, holder, row.Waiters.Length - 1);
+            return JoinQueue(rows, key, row, holder, guards);
         }
 
         private protected override string Details() =>
@@ -150,6 +136,45 @@ public abstract partial record Operation
             var held = free with { Guards = LockRules.Union(free.Guards, guards), Fence = rows.NewId, Holder = holder };
             LockRules.Save(rows, key, held);
             return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
+        }
+
+        /// <summary>Adds the owner to the end of the queue of a lock that another owner holds.</summary>
+        private OperationResult.LockQueued JoinQueue(
+            Overlay rows,
+            byte[] key,
+            LockRow row,
+            LockHolder holder,
+            ImmutableArray<Guard> guards
+        )
+        {
+            var waiter = new LockWaiter(Owner, CreateLease(rows, key), rows.Time, guards);
+            var withWaiter = row with { Waiters = row.Waiters.Add(waiter) };
+            var rowLength = LockRules.Save(rows, key, withWaiter);
+            if (rowLength > LockRow.MaximumLength)
+            {
+                // This discards the whole transaction, and the result below with it.
+                rows.Fail(FailureKind.OutOfRange, "those who wait for the lock ask for too many guards");
+            }
+
+            return Queued(withWaiter, holder, withWaiter.Waiters.Length - 1);
+        }
+
+        /// <summary>
+        /// Counts the distinct guards of the lock, of this request and of all waiters. A waiter's guards are added when
+        /// it gets the lock, and that must not fail.
+        /// </summary>
+        private static int CountAllGuards(LockRow row, ImmutableArray<Guard> requested)
+        {
+            var all = LockRules.Union(row.Guards, requested);
+            foreach (var waiter in row.Waiters)
+            {
+                if (!waiter.Guards.IsEmpty)
+                {
+                    all = LockRules.Union(all, waiter.Guards);
+                }
+            }
+
+            return all.Length;
         }
 
         /// <summary>

@@ -20,17 +20,23 @@ internal static class DeviceRows
     public static string? Store(Overlay rows, UploadSender sender, DeviceRecord record)
     {
         var value = record.ToBytes();
-        // The new outcome replaces the old one, which may have counted against another token.
-        var old = rows.Find(SystemTables.Devices, sender.Key.Span);
-        var oldToken = old is null ? null : DeviceRecord.Read(old.Value).Token;
         var change = Usage.Of(value.Length);
-        if (oldToken is not null && oldToken == record.Token)
+
+        // The new outcome replaces the old one, whose usage returns to the token that it counted against.
+        if (
+            rows.Find(SystemTables.Devices, sender.Key.Span) is { } old
+            && DeviceRecord.Read(old.Value).Token is { } oldToken
+        )
         {
-            change -= Usage.Of(old!.Value.Length);
-        }
-        else if (oldToken is not null)
-        {
-            _ = AddUsage(rows, oldToken, Usage.None - Usage.Of(old!.Value.Length));
+            var oldUsage = Usage.Of(old.Value.Length);
+            if (oldToken == record.Token)
+            {
+                change -= oldUsage;
+            }
+            else
+            {
+                _ = AddUsage(rows, oldToken, Usage.None - oldUsage);
+            }
         }
 
         rows.Put(SystemTables.Devices, sender.Key.Span, SystemTables.ContentType, value);
@@ -40,6 +46,12 @@ internal static class DeviceRows
         }
 
         var used = AddUsage(rows, quota.Token, change);
+        return FindQuotaError(quota, used, change);
+    }
+
+    /// <summary>The message if a change has taken a token's usage beyond its quota; otherwise null.</summary>
+    private static string? FindQuotaError(DeviceQuota quota, Usage used, Usage change)
+    {
         var advice = $"an administrator frees them with 'raftctl device forget --of-token {quota.Token}'";
         // Only growth is rejected, so a token that is over its quota can still replace an outcome by a smaller one.
         if (change.Devices > 0 && used.Devices > quota.Devices)
@@ -71,6 +83,7 @@ internal static class DeviceRows
         return rows.Delete(SystemTables.Devices, key);
     }
 
+    /// <summary>Adds a change, which may be negative, to a token's row. A token without devices has no row.</summary>
     /// <returns>What the token uses after the change.</returns>
     private static Usage AddUsage(Overlay rows, string token, Usage change)
     {

@@ -17,8 +17,8 @@ public abstract partial record Operation
     public sealed record EndLeases(ImmutableArray<long> Ids, long Term) : Operation(SystemTables.Leases)
     {
         /// <summary>
-        /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. Empty if
-        /// each equals the id, as is usual; otherwise the operation needs a later entry format.
+        /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. A
+        /// generated id usually is that revision. If all are, this is empty, and an older entry format suffices.
         /// </summary>
         public ImmutableArray<long> Created { get; init; } = [];
 
@@ -43,9 +43,9 @@ public abstract partial record Operation
             reader.Require(term >= 0, "term is negative");
             // Each id has 8 bytes. A damaged count is capped, so that it fails as too long, and does not overflow.
             var length = checked(8u * Math.Min(reader.U32("lease count"), int.MaxValue / 8));
-            return new EndLeases(Numbers(reader.Slice(length, "lease ids")), term)
+            return new EndLeases(ReadNumbers(reader.Slice(length, "lease ids")), term)
             {
-                Created = hasCreatedRevisions ? Numbers(reader.Slice(length, "revisions")) : [],
+                Created = hasCreatedRevisions ? ReadNumbers(reader.Slice(length, "revisions")) : [],
             };
         }
 
@@ -64,17 +64,19 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            if (Term != 0 && Term != rows.Term)
+            var isExpiry = Term != 0;
+            if (isExpiry && Term != rows.Term)
             {
                 return new OperationResult.LeasesEnded(Leases: 0, Rows: 0);
             }
 
             // A revocation ends the named leases. An expiry skips each whose id now belongs to a newer lease.
-            var (leases, deletedRows) =
-                Term == 0 ? LeaseRules.End(rows, Ids.AsSpan()) : LeaseRules.End(rows, [.. Ids.Where(IsSameLease)]);
+            var (leases, deletedRows) = isExpiry
+                ? LeaseRules.End(rows, [.. Ids.Where(IsSameLease)])
+                : LeaseRules.End(rows, Ids.AsSpan());
             return new OperationResult.LeasesEnded(leases, deletedRows);
 
-            bool IsSameLease(long id, int at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]);
+            bool IsSameLease(long id, int index) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[index]);
         }
 
         private protected override string Details() => string.Join(' ', Ids) + (Term > 0 ? $" in term {Term}" : "");
@@ -95,7 +97,7 @@ public abstract partial record Operation
         private static long? CreatedOf(Overlay rows, long id) =>
             rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
 
-        private static ImmutableArray<long> Numbers(ReadOnlySpan<byte> bytes)
+        private static ImmutableArray<long> ReadNumbers(ReadOnlySpan<byte> bytes)
         {
             var builder = ImmutableArray.CreateBuilder<long>(bytes.Length / 8);
             for (; !bytes.IsEmpty; bytes = bytes[8..])

@@ -30,8 +30,10 @@ public abstract partial record Operation
 
         internal override string Label => "put";
 
+        /// <summary>The oldest entry format that can encode it. A long key needs a later one.</summary>
         internal override byte Format => FormatOf(Key);
 
+        /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
         /// <inheritdoc/>
@@ -80,7 +82,7 @@ public abstract partial record Operation
             var rows = context.Rows;
             var lease = Lease.Id;
             var key = ResolveKey(rows);
-            if (lease > 0 && !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists)
+            if (lease > 0 && !LeaseExists(rows, lease))
             {
                 return context.Fail(
                     FailureKind.LeaseAbsent,
@@ -102,14 +104,7 @@ public abstract partial record Operation
 
             if (Lease.TtlMs > 0)
             {
-                // All puts of this transaction that request a new lease share one. It is created if there is none yet
-                // (the id is 0), or if it has ended with its last row.
-                if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
-                {
-                    rows.ImplicitLease = LeaseRules.Create(rows, Lease.TtlMs, owner: null, isImplicit: true);
-                }
-
-                lease = rows.ImplicitLease;
+                lease = GetOrCreateImplicitLease(rows);
             }
 
             var version = rows.Put(Table, key, ContentType, Value, lease);
@@ -156,6 +151,22 @@ public abstract partial record Operation
             }
         }
 
+        /// <summary>The lease that all puts of this transaction with a TTL share.</summary>
+        private long GetOrCreateImplicitLease(Overlay rows)
+        {
+            // It does not exist if no put has created it yet (the id is 0), or if it has ended with its last row.
+            if (!LeaseExists(rows, rows.ImplicitLease))
+            {
+                rows.ImplicitLease = LeaseRules.Create(rows, Lease.TtlMs, owner: null, isImplicit: true);
+            }
+
+            return rows.ImplicitLease;
+        }
+
+        private static bool LeaseExists(Overlay rows, long lease) =>
+            rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists;
+
+        /// <summary>Whether a lease has as many rows as it may have, which is <paramref name="maxRows"/>.</summary>
         private static bool IsFull(Overlay rows, long lease, out int maxRows)
         {
             maxRows = LeaseRecord.MaximumRows;

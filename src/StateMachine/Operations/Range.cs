@@ -94,37 +94,53 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
-            var rows = context.Rows;
-            var found = ImmutableArray.CreateBuilder<Row>();
-            var count = 0L;
-            var more = false;
             var keys = new KeyRange(Start, End);
-            if (CountOnly && rows.CountFromIndex(Table, keys) is { } all)
+            var result = CountOnly ? CountRows(context, keys) : ReadRows(context, keys);
+
+            // The allowance limits how much one transaction may read. If it has run out, the result is incomplete.
+            return context.FailIfOverspent(result);
+        }
+
+        private OperationResult.Ranged ReadRows(in OperationContext context, KeyRange keys)
+        {
+            var found = ImmutableArray.CreateBuilder<Row>();
+            var more = false;
+            foreach (var row in context.Rows.Scan(Table, keys, Descending, withValues: !KeysOnly))
             {
-                // The allowance limits how much one transaction may read. Charge it as for a scan, so that the outcome
-                // is the same on replicas with and without the index.
-                _ = context.Allowance.TryScan(all);
-                return context.FailIfOverspent(new OperationResult.Ranged([], all, More: false));
+                // A row beyond the limit only shows that there are more.
+                more = found.Count == Limit;
+                if (more || !context.Allowance.TryScan(returned: row))
+                {
+                    break;
+                }
+
+                found.Add(row);
             }
 
-            foreach (var row in rows.Scan(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
+            return new OperationResult.Ranged(found.ToImmutable(), found.Count, more);
+        }
+
+        private OperationResult.Ranged CountRows(in OperationContext context, KeyRange keys)
+        {
+            if (context.Rows.CountFromIndex(Table, keys) is { } total)
             {
-                // A row beyond the limit only shows that there are more. A count returns no rows, so it is charged for
-                // none of their bytes. If the allowance runs out, the transaction fails below.
-                more = !CountOnly && count == Limit;
-                if (more || !context.Allowance.TryScan(CountOnly ? null : row))
+                // Charge the allowance as for a scan, so that the outcome is the same with and without the index.
+                _ = context.Allowance.TryScan(rows: total);
+                return new OperationResult.Ranged([], total, More: false);
+            }
+
+            var count = 0L;
+            foreach (var _ in context.Rows.Scan(Table, keys, Descending, withValues: false))
+            {
+                if (!context.Allowance.TryScan(returned: null))
                 {
                     break;
                 }
 
                 count++;
-                if (!CountOnly)
-                {
-                    found.Add(row);
-                }
             }
 
-            return context.FailIfOverspent(new OperationResult.Ranged(found.ToImmutable(), count, more));
+            return new OperationResult.Ranged([], count, More: false);
         }
 
         private protected override string Details() => FormatRange(Start, End);

@@ -133,20 +133,12 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         while (hasStored || hasTouched)
         {
             // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
-            int order;
-            if (!hasTouched)
+            var order = (hasStored, hasTouched) switch
             {
-                order = -1;
-            }
-            else if (!hasStored)
-            {
-                order = 1;
-            }
-            else
-            {
-                order = stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
-            }
-
+                (_, false) => -1,
+                (false, _) => 1,
+                _ => stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1),
+            };
             if (order < 0)
             {
                 yield return ToRow(stored, withValues);
@@ -184,7 +176,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         var metadata = row.Metadata;
         // A row gets only one new version, however often the transaction writes it.
         var after = metadata.Revision == Revision ? metadata : metadata.AfterWrite(Revision);
-        Change(row, after with { Lease = lease });
+        SetMetadata(row, after with { Lease = lease });
         row.Value = rows.Retain(value);
         row.ContentType = contentType;
         return after.Version;
@@ -209,9 +201,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         var row = touched.Find(key);
         if (row is null && rows.Find(touched.Name, key) is { Exists: true } metadata)
         {
-            row = new OverlayRow(new RowId(touched.Name, key.ToArray()), metadata);
-            touched.Add(row);
-            _touched.Add(row);
+            row = AddTouched(touched, key, metadata);
         }
 
         if (row is not { Metadata.Exists: true })
@@ -219,7 +209,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             return false;
         }
 
-        Change(row, RowMetadata.None);
+        SetMetadata(row, RowMetadata.None);
         row.Value = default;
         return true;
     }
@@ -290,7 +280,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         );
 
     /// <summary>Sets a row's metadata, and moves the row to the list of its new lease.</summary>
-    private void Change(OverlayRow row, in RowMetadata after)
+    private void SetMetadata(OverlayRow row, in RowMetadata after)
     {
         var lease = row.Metadata.Lease;
         row.Metadata = after;
@@ -304,12 +294,12 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     private OverlayRow Touch(string table, ReadOnlySpan<byte> key)
     {
         var touched = TableOf(table);
-        if (touched.Find(key) is { } known)
-        {
-            return known;
-        }
+        return touched.Find(key) ?? AddTouched(touched, key, rows.Find(touched.Name, key));
+    }
 
-        var row = new OverlayRow(new RowId(touched.Name, key.ToArray()), rows.Find(touched.Name, key));
+    private OverlayRow AddTouched(OverlayTable touched, ReadOnlySpan<byte> key, in RowMetadata stored)
+    {
+        var row = new OverlayRow(new RowId(touched.Name, key.ToArray()), stored);
         touched.Add(row);
         _touched.Add(row);
         return row;
@@ -322,11 +312,11 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     private OverlayTable TableOf(string table)
     {
-        if (!_tables.TryGetValue(table, out var known))
+        if (!_tables.TryGetValue(table, out var touched))
         {
-            _tables.Add(table, known = new OverlayTable(Encoding.UTF8.GetBytes(table)));
+            _tables.Add(table, touched = new OverlayTable(Encoding.UTF8.GetBytes(table)));
         }
 
-        return known;
+        return touched;
     }
 }

@@ -36,12 +36,16 @@ internal sealed class ChangeIterator : IChangeIterator
 
     private long _nextRevision;
     private bool _started;
+
+    // Tells which site wrote a change of a shared table. It is created at the first request.
     private WritingSites? _sites;
+
+    // The exclusive end of the current change, if that is a cleared range.
     private byte[] _end = [];
 
     // While a cleared range is expanded into deletes: its rows, the key after which to resume, and the offset of the
     // change after the range.
-    private ClearedRows? _cleared;
+    private ClearedRows? _rowsOfRange;
     private ReadOnlyMemory<byte> _resumeAfterKey;
     private int _offsetAfterRange;
 
@@ -67,7 +71,7 @@ internal sealed class ChangeIterator : IChangeIterator
     public IRowReader? Rows { get; init; }
 
     /// <summary>Where a later iterator can resume. Within a cleared range, it includes the current key.</summary>
-    public ChangePosition Position => new(Revision, _nextOffset, _cleared is null ? default : Key.ToArray());
+    public ChangePosition Position => new(Revision, _nextOffset, _rowsOfRange is null ? default : Key.ToArray());
 
     /// <summary>Whether a cleared range appears as one change, with <see cref="End"/> and <see cref="Size"/>.</summary>
     public bool ShowsRanges { get; set; }
@@ -107,6 +111,7 @@ internal sealed class ChangeIterator : IChangeIterator
         _wantedKeys = keys;
     }
 
+    /// <summary>Moves to the next revision, before its first change; false after the last.</summary>
     public bool NextTransaction()
     {
         CloseRange();
@@ -128,20 +133,26 @@ internal sealed class ChangeIterator : IChangeIterator
             CountClearedRows(record);
         }
 
-        // Start at the first change, which is where the reader is now. Only the iterator's first transaction can be
-        // resumed in the middle.
-        _nextOffset = _started || _nextOffset == 0 ? record.Offset : _nextOffset;
+        // Start at the first change, where the reader is now. But the iterator's first transaction starts at the offset
+        // that the caller gave, if any.
+        var isResumed = !_started && _nextOffset != 0;
+        if (!isResumed)
+        {
+            _nextOffset = record.Offset;
+        }
+
         _started = true;
         _nextRevision++;
         return true;
     }
 
+    /// <summary>Moves to the next change of the current transaction; false after the last.</summary>
     public bool NextChange()
     {
         Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
 
         // Inside a cleared range, return its next row. After its last one, continue with the change behind the range.
-        if (_cleared is not null)
+        if (_rowsOfRange is not null)
         {
             if (NextOfRange())
             {
@@ -166,13 +177,7 @@ internal sealed class ChangeIterator : IChangeIterator
             return NextChange();
         }
 
-        _end = record.End.ToArray();
-        Size = record.Size;
-        _nextOffset = record.Offset;
-        _previousRevision = record.Previous;
-        Kind = record.Kind;
-        _tableLength = record.Table.Length;
-        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
+        SetCurrentChange(record);
         return true;
     }
 
@@ -226,8 +231,8 @@ internal sealed class ChangeIterator : IChangeIterator
 
         // The version is usually still the current one. Otherwise a later change has moved it to the history.
         var row =
-            ReadCurrent(Revision, out var present)
-            ?? (_history.FindWritten(StoredKey, present, Revision) ? ReadFromHistory() : null);
+            ReadCurrent(Revision, out var current)
+            ?? (_history.FindWritten(StoredKey, current, Revision) ? ReadFromHistory() : null);
         Invariant.Holds(
             row is not null || Revision <= _view.Floor,
             "a version that a change wrote is kept as long as the change"
@@ -240,6 +245,17 @@ internal sealed class ChangeIterator : IChangeIterator
         CloseRange();
         _records.Dispose();
         _history.Dispose();
+    }
+
+    private void SetCurrentChange(in ChangeReader record)
+    {
+        _end = record.End.ToArray();
+        Size = record.Size;
+        _nextOffset = record.Offset;
+        _previousRevision = record.Previous;
+        Kind = record.Kind;
+        _tableLength = record.Table.Length;
+        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
     }
 
     // Starts to expand a cleared range, limited to the keys that the caller wants and has not seen yet.
@@ -264,28 +280,29 @@ internal sealed class ChangeIterator : IChangeIterator
         _tableLength = record.Table.Length;
         // Write only the table. NextOfRange appends each key.
         _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, key: default);
-        _cleared = new ClearedRows(_view, from, to, Revision);
+        _rowsOfRange = new ClearedRows(_view, from, to, Revision);
     }
 
+    /// <summary>Moves to the next row of the cleared range, and shows it as a delete; false after the last.</summary>
     private bool NextOfRange()
     {
-        if (!_cleared!.Next())
+        if (!_rowsOfRange!.Next())
         {
             return false;
         }
 
-        _previousRevision = _cleared.Previous;
+        _previousRevision = _rowsOfRange.Previous;
         Kind = ChangeOperation.Delete;
-        _rowKeyLength = 1 + _tableLength + _cleared.Key.Length;
+        _rowKeyLength = 1 + _tableLength + _rowsOfRange.Key.Length;
         RowKey.EnsureCapacity(ref _rowKey, _rowKeyLength);
-        _cleared.Key.CopyTo(_rowKey.AsSpan(1 + _tableLength));
+        _rowsOfRange.Key.CopyTo(_rowKey.AsSpan(1 + _tableLength));
         return true;
     }
 
     private void CloseRange()
     {
-        _cleared?.Dispose();
-        _cleared = null;
+        _rowsOfRange?.Dispose();
+        _rowsOfRange = null;
     }
 
     /// <summary>
@@ -309,12 +326,12 @@ internal sealed class ChangeIterator : IChangeIterator
     /// Reads the row's current version if the given revision wrote it; otherwise returns null. In both cases it gives
     /// the current metadata, from which a search can step back to older versions.
     /// </summary>
-    private Row? ReadCurrent(long revision, out RowMetadata present)
+    private Row? ReadCurrent(long revision, out RowMetadata current)
     {
         using var stored = _view.Database.Get(Family.Rows, StoredKey, _view.ReadOptions);
         var record = stored.Found ? RowRecord.Read(stored.Bytes) : default;
-        present = record.Metadata;
-        return stored.Found && present.Revision == revision ? record.ToRow(Key) : null;
+        current = record.Metadata;
+        return stored.Found && current.Revision == revision ? record.ToRow(Key) : null;
     }
 
     private Row ReadFromHistory() => RowRecord.Read(_history.Value).ToRow(Key);

@@ -13,10 +13,12 @@ internal sealed class ChangedRows : IPastRows
     private const int MaxChanges = 16_384;
 
     private readonly HistoryLookup _history;
+
+    // The keys of the changed rows, with their table, in the order of the scan.
     private readonly List<ReadOnlyMemory<byte>> _rowKeys;
     private readonly long _revision;
     private readonly bool _descending;
-    private int _at = -1;
+    private int _index = -1;
 
     private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending)
     {
@@ -27,13 +29,20 @@ internal sealed class ChangedRows : IPastRows
     }
 
     /// <inheritdoc/>
-    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_at].Span);
+    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_index].Span);
 
     /// <inheritdoc/>
     public ReadOnlySpan<byte> Value => _history.Value;
 
-    /// <summary>Returns null if too much has changed since the revision, or if part of the range was cleared.</summary>
-    /// <inheritdoc cref="HistoryIterator(ReadView, ReadOnlySpan{byte}, ReadOnlySpan{byte}, long, bool)"/>
+    /// <summary>
+    /// Opens the iterator; null if too much has changed since the revision, or if part of the range was cleared. The
+    /// caller then scans the history instead.
+    /// </summary>
+    /// <param name="view">The view to read.</param>
+    /// <param name="from">The first row key, which is a key with its table in front.</param>
+    /// <param name="to">The exclusive end, as a row key.</param>
+    /// <param name="revision">The revision whose versions are wanted.</param>
+    /// <param name="descending">From the last key to the first.</param>
     public static ChangedRows? TryOpen(
         ReadView view,
         ReadOnlySpan<byte> from,
@@ -54,13 +63,14 @@ internal sealed class ChangedRows : IPastRows
         }
 
         var rowKeys = new List<ReadOnlyMemory<byte>>(found);
-        rowKeys.Sort(static (one, other) => one.Span.SequenceCompareTo(other.Span));
+        rowKeys.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
         if (descending)
         {
             rowKeys.Reverse();
         }
 
-        return new ChangedRows(new HistoryLookup(view, HistoryKey.Bounds(from, to).To), rowKeys, revision, descending);
+        var history = new HistoryLookup(view, end: HistoryKey.Bounds(from, to).To);
+        return new ChangedRows(history, rowKeys, revision, descending);
     }
 
     /// <summary>
@@ -70,9 +80,9 @@ internal sealed class ChangedRows : IPastRows
     /// <returns>False if there is none. There may still be one before a later bound.</returns>
     public bool NextBefore(ReadOnlySpan<byte> bound)
     {
-        while (_at + 1 < _rowKeys.Count)
+        while (_index + 1 < _rowKeys.Count)
         {
-            var rowKey = _rowKeys[_at + 1].Span;
+            var rowKey = _rowKeys[_index + 1].Span;
             // The order is negative for a key before the bound, in the scan's direction. Stop at a key beyond the
             // bound. Skip the bound's own key, because the caller handles that row.
             var order = bound.IsEmpty ? -1 : rowKey.SequenceCompareTo(bound) * (_descending ? -1 : 1);
@@ -81,7 +91,8 @@ internal sealed class ChangedRows : IPastRows
                 return false;
             }
 
-            _at++;
+            _index++;
+            // A changed row that is not among the current ones has been removed, so it has no current version.
             if (order < 0 && _history.FindAt(rowKey, current: RowMetadata.None, _revision))
             {
                 return true;
@@ -106,17 +117,18 @@ internal sealed class ChangedRows : IPastRows
         HashSet<ReadOnlyMemory<byte>> found
     )
     {
-        Span<byte> first = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(first, revision + 1);
+        // The change log's keys are revisions. Read it from the next revision to its end.
+        Span<byte> firstRevision = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(firstRevision, revision + 1);
         var rowKey = new byte[RowKey.UsualLength];
-        var known = found.GetAlternateLookup<ReadOnlySpan<byte>>();
-        var remaining = MaxChanges;
-        using var cursor = view.OpenCursor(Family.Changes, first, []);
+        var foundBySpan = found.GetAlternateLookup<ReadOnlySpan<byte>>();
+        var changesLeft = MaxChanges;
+        using var cursor = view.OpenCursor(Family.Changes, firstRevision, []);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             var changes = new ChangeReader(cursor.Value);
-            remaining -= (int)Math.Min(changes.Count, MaxChanges + 1);
-            if (remaining < 0)
+            changesLeft -= (int)Math.Min(changes.Count, MaxChanges + 1);
+            if (changesLeft < 0)
             {
                 return false;
             }
@@ -126,12 +138,7 @@ internal sealed class ChangedRows : IPastRows
                 if (changes.Kind == ChangeOperation.Clear)
                 {
                     // A clear names a range and not its rows, so the change log does not tell which rows it removed.
-                    var (lower, upper) = RowKey.Range(
-                        changes.Table,
-                        new KeyRange(changes.Key.ToArray(), changes.End.ToArray())
-                    );
-                    var overlaps = to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0;
-                    if (overlaps)
+                    if (Overlaps(changes, from, to))
                     {
                         return false;
                     }
@@ -145,11 +152,18 @@ internal sealed class ChangedRows : IPastRows
                 var existedAtRevision = changes.Previous > 0 && changes.Previous <= revision;
                 if (existedAtRevision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
                 {
-                    known.Add(changed);
+                    foundBySpan.Add(changed);
                 }
             }
         }
 
         return true;
+    }
+
+    /// <summary>Whether the range that a change has cleared overlaps a range of row keys.</summary>
+    private static bool Overlaps(in ChangeReader clear, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        var (lower, upper) = RowKey.Range(clear.Table, new KeyRange(clear.Key.ToArray(), clear.End.ToArray()));
+        return to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0;
     }
 }

@@ -8,18 +8,21 @@ internal sealed class ClearedRows : IDisposable
 {
     private readonly ReadView _view;
     private readonly long _revision;
-    private readonly Cursor? _rows;
+
+    // The two sources: the rows that are still in place (null if all have moved), and those in the history. A history
+    // key is escaped, so _movedKey has the decoded key of the latter.
+    private readonly Cursor? _inPlace;
     private readonly ClearedVersions _moved;
     private byte[] _movedKey = new byte[HistoryKey.UsualLength];
     private int _movedKeyLength;
     private bool _started;
 
-    // Whether _rows, and whether _moved, is on a row that is current or has yet to be returned.
-    private bool _hasRow;
+    // Whether _inPlace, and whether _moved, is on a row that is current or has yet to be returned.
+    private bool _hasInPlace;
     private bool _hasMoved;
 
-    // Whether the current row comes from _rows. Otherwise it comes from _moved.
-    private bool _onRow;
+    // Whether the current row comes from _inPlace. Otherwise it comes from _moved.
+    private bool _isInPlace;
 
     /// <summary>Opens the iterator.</summary>
     /// <param name="view">The view to read in.</param>
@@ -31,18 +34,18 @@ internal sealed class ClearedRows : IDisposable
         _view = view;
         _revision = revision;
         // Cleared lists the clearings whose rows have not all moved yet. For any other, only the history has rows.
-        _rows = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
+        _inPlace = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _moved = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => _onRow ? RowKey.KeyOf(_rows!.Key) : _movedKey.AsSpan(0, _movedKeyLength);
+    public ReadOnlySpan<byte> Key => _isInPlace ? RowKey.KeyOf(_inPlace!.Key) : _movedKey.AsSpan(0, _movedKeyLength);
 
     /// <summary>
     /// The revision of the row's last version before the removal; 0 if compaction has dropped that version.
     /// </summary>
-    public long Previous => _onRow ? RowRecord.RevisionOf(_rows!.Value) : _moved.Previous;
+    public long Previous => _isInPlace ? RowRecord.RevisionOf(_inPlace!.Value) : _moved.Previous;
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -50,45 +53,45 @@ internal sealed class ClearedRows : IDisposable
         if (!_started)
         {
             _started = true;
-            _hasRow = _rows is not null && FindRow(_rows.First());
-            _hasMoved = FindMoved();
+            _hasInPlace = _inPlace is not null && SkipOtherRows(_inPlace.First());
+            _hasMoved = NextMoved();
         }
-        else if (_onRow)
+        else if (_isInPlace)
         {
-            _hasRow = FindRow(_rows!.Next());
+            _hasInPlace = SkipOtherRows(_inPlace!.Next());
         }
         else
         {
-            _hasMoved = FindMoved();
+            _hasMoved = NextMoved();
         }
 
         // Take the smaller of the two keys.
-        _onRow =
-            _hasRow
-            && (!_hasMoved || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_movedKey.AsSpan(0, _movedKeyLength)) < 0);
-        return _hasRow || _hasMoved;
+        _isInPlace =
+            _hasInPlace
+            && (!_hasMoved || RowKey.KeyOf(_inPlace!.Key).SequenceCompareTo(_movedKey.AsSpan(0, _movedKeyLength)) < 0);
+        return _hasInPlace || _hasMoved;
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        _rows?.Dispose();
+        _inPlace?.Dispose();
         _moved.Dispose();
     }
 
-    // Advances the cursor to the next row that this revision removed, skipping rows that were written later or cleared
-    // earlier.
-    private bool FindRow(bool isValid)
+    // Skips the stored rows that this revision did not remove: those written later, or cleared earlier. The argument
+    // and the result say whether the cursor is on a row.
+    private bool SkipOtherRows(bool isValid)
     {
-        while (isValid && _view.Cleared.RevisionOf(_rows!.Key, RowRecord.RevisionOf(_rows.Value)) != _revision)
+        while (isValid && _view.Cleared.RevisionOf(_inPlace!.Key, RowRecord.RevisionOf(_inPlace.Value)) != _revision)
         {
-            isValid = _rows.Next();
+            isValid = _inPlace.Next();
         }
 
         return isValid;
     }
 
-    private bool FindMoved()
+    private bool NextMoved()
     {
         if (!_moved.Next())
         {

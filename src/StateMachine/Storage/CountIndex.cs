@@ -48,12 +48,11 @@ internal sealed class CountIndex
         var cover = TryReadCover(database);
         _cover = cover ?? [];
 
-        // Drop an index that is unreadable, or that can never catch up because its next change is gone from the change
-        // log. Trimming with an empty cover deletes every run. (Trim adds 1 to its argument.)
-        if (cover is null || (End > 0 && End < revision && !HasChange(End + 1)))
+        // An index can never catch up if the next change that it needs is gone from the change log.
+        var isUnreadable = cover is null;
+        if (isUnreadable || (End > 0 && End < revision && !HasChange(End + 1)))
         {
-            _cover.Clear();
-            Trim(long.MaxValue - 1);
+            DropAllRuns();
         }
     }
 
@@ -171,30 +170,8 @@ internal sealed class CountIndex
     {
         var start = End;
         var isForced = End < minRevision;
-        var last = isForced ? minRevision : view.Position.Revision;
         var changes = new CountedChanges();
-        var end = start;
-        var isFull = false;
-        using (var log = view.OpenCursor(Family.Changes, KeyOfChange(start + 1), KeyOfChange(last + 1)))
-        {
-            for (var isValid = log.First(); isValid && !isFull; isValid = log.Next())
-            {
-                var record = new ChangeReader(log.Value);
-
-                // A clear (the removal of a whole range at once) must start a run. A count at a revision inside a run
-                // subtracts the run's later changes, and a clear can't be subtracted, because it does not list its
-                // keys.
-                if (end > start && record is { HasClearing: true, Count: > 0 })
-                {
-                    isFull = true;
-                    break;
-                }
-
-                changes.Add(record);
-                end = BinaryPrimitives.ReadInt64BigEndian(log.Key);
-                isFull = changes.Count >= _database.Options.CountRunChanges;
-            }
-        }
+        var (end, isFull) = CollectChanges(view, last: isForced ? minRevision : view.Position.Revision, changes);
 
         // There are no new changes, or too few to be worth a run yet. CountQuery reads those from the change log.
         if (end == start || !(isFull || isForced))
@@ -208,6 +185,33 @@ internal sealed class CountIndex
         changes.WriteTo(writer);
         _cover.Add(writer.Finish());
         return true;
+    }
+
+    /// <summary>Reads the changes for one run from the change log, from the index's end up to a revision.</summary>
+    /// <returns>The last revision that was read, and whether the run can take no more.</returns>
+    private (long End, bool IsFull) CollectChanges(ReadView view, long last, CountedChanges changes)
+    {
+        var end = End;
+        var isFull = false;
+        using var log = view.OpenCursor(Family.Changes, KeyOfChange(End + 1), KeyOfChange(last + 1));
+        for (var isValid = log.First(); isValid && !isFull; isValid = log.Next())
+        {
+            var record = new ChangeReader(log.Value);
+
+            // A clear (the removal of a whole range at once) must be the first revision of its run. A count at a
+            // revision inside a run subtracts the run's later changes, and a clear does not list the keys to subtract.
+            var clearsRange = record is { HasClearing: true, Count: > 0 };
+            if (clearsRange && end > End)
+            {
+                return (end, IsFull: true);
+            }
+
+            changes.Add(record);
+            end = BinaryPrimitives.ReadInt64BigEndian(log.Key);
+            isFull = changes.Count >= _database.Options.CountRunChanges;
+        }
+
+        return (end, isFull);
     }
 
     /// <summary>
@@ -247,40 +251,47 @@ internal sealed class CountIndex
     /// </summary>
     private void DropBelow(long floor, Func<bool> shouldStop)
     {
-        var old = _cover.FindAll(run => run.End <= floor);
-        if (old.Count == 0 || old[^1].End == _trimmedUpTo)
+        var belowFloor = _cover.FindAll(run => run.End <= floor);
+        if (belowFloor.Count == 0 || belowFloor[^1].End == _trimmedUpTo)
         {
             return;
         }
 
-        // Merge only when enough keys are cancelled, because that rewrites all of these runs.
-        var removed = old.Sum(static run => run.Removed);
-        if (removed > 0 && removed >= old.Sum(static run => run.Keys) / CancelledShare)
+        // A merge rewrites all of these runs, so it must drop enough keys to be worth that.
+        var cancelledKeys = belowFloor.Sum(static run => run.Removed);
+        if (cancelledKeys > 0 && cancelledKeys >= belowFloor.Sum(static run => run.Keys) / CancelledShare)
         {
-            _ = TryMerge(first: 0, old.Count, old[0].Level, shouldStop);
+            _ = TryMerge(first: 0, belowFloor.Count, belowFloor[0].Level, shouldStop);
         }
 
-        Trim(old[^1].End);
-        _trimmedUpTo = old[^1].End;
+        Trim(belowFloor[^1].End);
+        _trimmedUpTo = belowFloor[^1].End;
+    }
+
+    private void DropAllRuns()
+    {
+        // With an empty cover, no run is in use. Trim adds 1 to its argument, which must not overflow.
+        _cover.Clear();
+        Trim(long.MaxValue - 1);
     }
 
     /// <summary>Removes the runs up to a revision that a longer one has replaced, and blocks without a run.</summary>
     private void Trim(long revision)
     {
-        Remove(CountRun.NameOf(CountRun.RunPrefix, 0), CountRun.NameOf(CountRun.RunPrefix, revision + 1));
-        Remove(CountRun.NameOf(CountRun.BlockPrefix, 0), CountRun.NameOf(CountRun.BlockPrefix, revision + 1));
+        DeleteUnused(CountRun.NameOf(CountRun.RunPrefix, 0), CountRun.NameOf(CountRun.RunPrefix, revision + 1));
+        DeleteUnused(CountRun.NameOf(CountRun.BlockPrefix, 0), CountRun.NameOf(CountRun.BlockPrefix, revision + 1));
     }
 
     private CountRunWriter StartRun(CountRun run)
     {
         // A stop or a crash may have left blocks of this name.
         var name = run.Name(CountRun.BlockPrefix);
-        Remove(name, CountRun.EndOfPrefix(name));
+        DeleteUnused(name, CountRun.EndOfPrefix(name));
         return new CountRunWriter(_database, run);
     }
 
     // Deletes the index's keys in a range, except those of the runs in the cover.
-    private void Remove(byte[] from, byte[] to)
+    private void DeleteUnused(byte[] from, byte[] to)
     {
         using var batch = new WriteBatch();
         using var keys = new Cursor(_database, Family.Meta, snapshot: 0, from, to);

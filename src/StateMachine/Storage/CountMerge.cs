@@ -19,18 +19,18 @@ internal static class CountMerge
         Func<bool> shouldStop
     )
     {
-        var all = new List<Source>();
+        var sources = new List<Source>();
         try
         {
             for (var at = 0; at < runs.Count; at++)
             {
-                all.Add(new Source(database, runs[at], runs.Skip(at + 1).SelectMany(later => later.Clears)));
+                sources.Add(new Source(database, runs[at], runs.Skip(at + 1).SelectMany(later => later.Clears)));
             }
 
             // Ordered by key, the greatest first: the next key and its equals are at the end.
             var pending = new List<Source>();
-            all.ForEach(source => Advance(source, pending));
-            var equal = new List<Source>();
+            sources.ForEach(source => Advance(source, pending));
+            var atSameKey = new List<Source>();
             for (var keys = 0L; pending.Count > 0; keys++)
             {
                 if (keys % KeysPerStopCheck == 0 && shouldStop())
@@ -38,31 +38,39 @@ internal static class CountMerge
                     return false;
                 }
 
-                // Take all sources that are at the smallest key, and write that key with the sum of their numbers.
-                var first = pending[^1].Block;
-                var delta = 0;
-                do
-                {
-                    delta += pending[^1].Block.Delta;
-                    equal.Add(pending[^1]);
-                    pending.RemoveAt(pending.Count - 1);
-                } while (pending.Count > 0 && pending[^1].Block.Key.SequenceEqual(first.Key));
-
-                writer.Add(first.Key, delta);
-                foreach (var source in equal)
-                {
-                    Advance(source, pending);
-                }
-
-                equal.Clear();
+                WriteSmallestKey(pending, atSameKey, writer);
             }
 
             return true;
         }
         finally
         {
-            all.ForEach(static source => source.Dispose());
+            sources.ForEach(static source => source.Dispose());
         }
+    }
+
+    /// <summary>
+    /// Writes the smallest pending key with the sum of its deltas in all runs, and moves those runs to their next keys.
+    /// <paramref name="atSameKey"/> is an empty list that is reused for them.
+    /// </summary>
+    private static void WriteSmallestKey(List<Source> pending, List<Source> atSameKey, CountRunWriter writer)
+    {
+        var smallest = pending[^1].Block;
+        var delta = 0;
+        do
+        {
+            delta += pending[^1].Block.Delta;
+            atSameKey.Add(pending[^1]);
+            pending.RemoveAt(pending.Count - 1);
+        } while (pending.Count > 0 && pending[^1].Block.Key.SequenceEqual(smallest.Key));
+
+        writer.Add(smallest.Key, delta);
+        foreach (var source in atSameKey)
+        {
+            Advance(source, pending);
+        }
+
+        atSameKey.Clear();
     }
 
     /// <summary>Moves a source to its next key, and inserts it into the ordered list, unless it has ended.</summary>
@@ -92,38 +100,46 @@ internal static class CountMerge
 
         public Source(Database database, CountRun run, IEnumerable<(byte[] From, byte[] To)> clears)
         {
+            // The keys of all blocks of a run start with its name. The snapshot 0 reads the newest state.
             var name = run.Name(CountRun.BlockPrefix);
             _clears = [.. clears];
             _clears.Sort(static (one, other) => one.From.AsSpan().SequenceCompareTo(other.From));
             _blocks = new Cursor(database, Family.Meta, snapshot: 0, name, CountRun.EndOfPrefix(name));
         }
 
+        /// <summary>The loaded block. Its <c>Key</c> and <c>Delta</c> are the current ones.</summary>
         public CountBlock Block { get; } = new();
 
+        /// <summary>Moves to the next key that no later run clears; false at the end of the run.</summary>
         public bool Next()
         {
-            while (true)
+            do
             {
-                if (Block.Next())
+                while (Block.Next())
                 {
                     if (!IsCleared())
                     {
                         return true;
                     }
                 }
-                else if (_started ? _blocks.Next() : _blocks.First())
-                {
-                    _started = true;
-                    Block.Load(_blocks.Value);
-                }
-                else
-                {
-                    return false;
-                }
-            }
+            } while (TryLoadNextBlock());
+
+            return false;
         }
 
         public void Dispose() => _blocks.Dispose();
+
+        private bool TryLoadNextBlock()
+        {
+            var hasBlock = _started ? _blocks.Next() : _blocks.First();
+            if (hasBlock)
+            {
+                _started = true;
+                Block.Load(_blocks.Value);
+            }
+
+            return hasBlock;
+        }
 
         private bool IsCleared()
         {

@@ -46,9 +46,9 @@ internal sealed class CountQuery
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">Any revision that the view can still read.</param>
     public static long? Run(ReadView view, byte[] from, byte[] to, long revision) =>
-        CountIndex.IsIndexed(RowKey.TableOf(from)) ? new CountQuery(view, from, to).At(revision) : null;
+        CountIndex.IsIndexed(RowKey.TableOf(from)) ? new CountQuery(view, from, to).CountAt(revision) : null;
 
-    private long? At(long revision)
+    private long? CountAt(long revision)
     {
         // The cover is the shortest chain of runs from revision 0 to the first run that reaches the revision, or else
         // to the newest run.
@@ -66,15 +66,21 @@ internal sealed class CountQuery
             return null;
         }
 
-        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted, because its
-        // keys are unknown, so the caller must then scan.
-        if (end > revision)
-        {
-            var later = SumChanges(revision, end, collectsClears: true);
-            return later is null || _clears.Count > 0 ? null : SumRuns(cover) - later;
-        }
+        return end > revision ? CountBackwards(cover, end, revision) : CountForwards(cover, end, revision);
+    }
 
-        // The runs end at or before the revision, so add the changes since.
+    /// <summary>Counts at a revision before the end of the runs, by subtracting the changes after it.</summary>
+    private long? CountBackwards(List<CountRun> cover, long end, long revision)
+    {
+        var later = SumChanges(revision, end, collectsClears: true);
+
+        // A clear can't be subtracted, because its keys are unknown, so the caller must scan.
+        return later is null || _clears.Count > 0 ? null : SumRuns(cover) - later;
+    }
+
+    /// <summary>Counts at a revision at or after the end of the runs, by adding the changes since that end.</summary>
+    private long? CountForwards(List<CountRun> cover, long end, long revision)
+    {
         var since = SumChanges(end, revision, collectsClears: true);
         if (since is not null && _clears.Count > 0)
         {
@@ -144,14 +150,17 @@ internal sealed class CountQuery
         return sum;
     }
 
+    /// <summary>Adds a clear to <see cref="_clears"/> if it overlaps the counted range.</summary>
     private void RecordClear((byte[] From, byte[] To) range, long revision)
     {
-        if (IsBefore(range.From, _to) && IsBefore(_from, range.To))
+        if (Overlaps(range.From, range.To))
         {
             // Next and Bytes serve the removal of the stored rows, and a count does not use them.
             _clears.Add(new ClearedRange(revision, range.From, range.To, Next: [], Bytes: 0));
         }
     }
+
+    private bool Overlaps(byte[] from, byte[] to) => IsBefore(from, _to) && IsBefore(_from, to);
 
     private bool IsInRange(ReadOnlySpan<byte> rowKey) => !IsBefore(rowKey, _from) && IsBefore(rowKey, _to);
 
@@ -222,7 +231,7 @@ internal sealed class CountQuery
     /// <summary>Removes a cleared range from the subranges that are still counted.</summary>
     private void ExcludeRange(byte[] from, byte[] to)
     {
-        if (!IsBefore(from, _to) || !IsBefore(_from, to))
+        if (!Overlaps(from, to))
         {
             return;
         }

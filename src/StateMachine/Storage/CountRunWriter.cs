@@ -20,11 +20,15 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
     /// <summary>A batch of this size delays the writes of entries by well under a millisecond.</summary>
     private const int MaxBytesInBatch = 256 << 10;
 
-    private readonly byte[] _name = run.Name(CountRun.BlockPrefix);
+    private readonly byte[] _blockKeyPrefix = run.Name(CountRun.BlockPrefix);
     private readonly ArrayBufferWriter<byte> _block = new();
     private readonly WriteBatch _batch = new();
-    private byte[] _last = new byte[64];
-    private int _lastLength;
+
+    // The previous key of the current block.
+    private byte[] _lastKey = new byte[64];
+    private int _lastKeyLength;
+
+    // The totals of the run so far: its keys, the sum of their deltas, and the length of its blocks.
     private long _keys;
     private long _sum;
     private long _bytes;
@@ -46,15 +50,15 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
             _block.Advance(sizeof(long));
         }
 
-        var shared = rowKey.CommonPrefixLength(_last.AsSpan(0, _lastLength));
-        WriteLength((2 * shared) + (delta < 0 ? 1 : 0));
-        WriteLength(rowKey.Length - shared);
+        var shared = rowKey.CommonPrefixLength(_lastKey.AsSpan(0, _lastKeyLength));
+        WriteVarint((2 * shared) + (delta < 0 ? 1 : 0));
+        WriteVarint(rowKey.Length - shared);
         _block.Write(rowKey[shared..]);
-        RowKey.EnsureCapacity(ref _last, rowKey.Length);
-        rowKey.CopyTo(_last);
-        _lastLength = rowKey.Length;
-        _keys = _keys + 1;
-        _sum = _sum + delta;
+        RowKey.EnsureCapacity(ref _lastKey, rowKey.Length);
+        rowKey.CopyTo(_lastKey);
+        _lastKeyLength = rowKey.Length;
+        _keys++;
+        _sum += delta;
         if (_block.WrittenCount >= database.Options.CountBlockBytes)
         {
             EndBlock();
@@ -91,10 +95,15 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
             return;
         }
 
-        database.Put(_batch, Family.Meta, [.. _name, .. _last.AsSpan(0, _lastLength)], _block.WrittenSpan);
-        _bytes = _bytes + _block.WrittenCount;
+        database.Put(
+            _batch,
+            Family.Meta,
+            [.. _blockKeyPrefix, .. _lastKey.AsSpan(0, _lastKeyLength)],
+            _block.WrittenSpan
+        );
+        _bytes += _block.WrittenCount;
         // The first key of the next block shares no bytes, so that each block can be read by itself.
-        _lastLength = 0;
+        _lastKeyLength = 0;
         _block.ResetWrittenCount();
         if (_batch.Bytes.Length >= MaxBytesInBatch)
         {
@@ -106,7 +115,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
     /// <summary>
     /// Writes a varint of up to 5 bytes: 7 bits a byte, the lowest first. The high bit says that more follow.
     /// </summary>
-    private void WriteLength(int length)
+    private void WriteVarint(int length)
     {
         var target = _block.GetSpan(5);
         var at = 0;

@@ -3,8 +3,9 @@ using System.Globalization;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Reads the store's statistics from RocksDB's properties. Its event counters are not used, because they would slow
-/// down every read and write.
+/// The class is one open RocksDB database: <c>_rocks</c>, with the handles of its column families in <c>_families</c>.
+/// This part reads its statistics from RocksDB's properties. RocksDB's event counters are not used, because they would
+/// slow down every read and write.
 /// </content>
 internal sealed partial class Database
 {
@@ -22,10 +23,10 @@ internal sealed partial class Database
             RunningFlushes = Number("rocksdb.num-running-flushes"),
             IsWriteStopped = Number("rocksdb.is-write-stopped") > 0,
             DelayedWriteRate = Number("rocksdb.actual-delayed-write-rate"),
-            WriteDelays = families.Sum(family => Count(StallsOf(family), "total-delays")),
+            WriteDelays = families.Sum(family => NumberIn(StallsOf(family), "total-delays")),
             WriteStops =
-                Count(stalls, "write-buffer-manager-limit-stops")
-                + families.Sum(family => Count(StallsOf(family), "total-stops")),
+                NumberIn(stalls, "write-buffer-manager-limit-stops")
+                + families.Sum(family => NumberIn(StallsOf(family), "total-stops")),
             // The families share one cache.
             BlockCacheBytes = Number("rocksdb.block-cache-usage", Family.Rows),
             BlockCacheCapacity = Number("rocksdb.block-cache-capacity", Family.Rows),
@@ -67,11 +68,11 @@ internal sealed partial class Database
     private string StallsOf(Family family) => _rocks.Property("rocksdb.cf-write-stall-stats", _families[(int)family]);
 
     /// <summary>Extracts one <c>name: number</c> from a property's text.</summary>
-    private static long Count(string text, string name)
+    private static long NumberIn(string text, string name)
     {
-        var at = text.IndexOf(name + ":", StringComparison.Ordinal);
-        Invariant.Holds(at >= 0, "RocksDB counts its stalls");
-        var rest = text.AsSpan(at + name.Length + 1).TrimStart();
+        var start = text.IndexOf(name + ":", StringComparison.Ordinal);
+        Invariant.Holds(start >= 0, "RocksDB counts its stalls");
+        var rest = text.AsSpan(start + name.Length + 1).TrimStart();
         var end = rest.IndexOfAnyExceptInRange('0', '9');
         return long.Parse(end < 0 ? rest : rest[..end], NumberStyles.None, CultureInfo.InvariantCulture);
     }

@@ -3,7 +3,12 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The files that RocksDB keeps a column family in.</content>
+/// <content>
+/// The class is one open RocksDB database: <c>_rocks</c>, with the handles of its column families in <c>_families</c>.
+/// This part measures and rewrites the families' files, for freeing disk space. RocksDB buffers writes in memtables,
+/// flushes those to files of level 0, and merges files into ever lower levels. A removal is only a deletion marker
+/// until such a rewrite drops the data. <c>Number</c> reads one of RocksDB's numeric properties.
+/// </content>
 internal sealed unsafe partial class Database
 {
     /// <summary>Adds up a family's files.</summary>

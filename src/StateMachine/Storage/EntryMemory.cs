@@ -8,6 +8,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// so values beyond the budget spill to unlinked temporary files. Only the applying thread uses it, except for
 /// <see cref="ReleaseResponses"/>.
 /// </summary>
+/// <remarks>
+/// A written value is needed only until its entry ends, when its file is closed. A value of a response is needed until
+/// the client has received it, and nothing reports that. So responses and their files are tracked by weak references:
+/// once the garbage collector has freed one, it is no longer in use.
+/// </remarks>
 /// <param name="folder">The store's folder.</param>
 /// <param name="budget">How many bytes stay in memory.</param>
 internal sealed class EntryMemory(string folder, long budget) : IDisposable
@@ -41,8 +46,8 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     private readonly List<(WeakReference<byte[]> Value, int Length)> _longResponses = [];
 
     // The file to which responses spill now, and the file of the current entry's other values.
-    private WeakReference<StoreFile>? _responses;
-    private StoreFile? _values;
+    private WeakReference<StoreFile>? _responseFile;
+    private StoreFile? _valueFile;
     private long _reservedBytes;
     private long _spilledSinceCollection;
     private uint _releases;
@@ -55,17 +60,19 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     }
 
     /// <summary>Moves bytes to a file, until <see cref="Clear"/>.</summary>
-    public ReadOnlyMemory<byte> Spill(ReadOnlySpan<byte> bytes) => Spill(_values ??= Create(), bytes);
+    public ReadOnlyMemory<byte> Spill(ReadOnlySpan<byte> bytes) => Spill(_valueFile ??= CreateUnlinkedFile(), bytes);
 
     /// <summary>Retains bytes until <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) =>
         TryReserve(bytes.Length) ? bytes : Spill(bytes.Span);
 
     /// <summary>Retains bytes for as long as they are referenced.</summary>
-    public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) =>
-        TryReserve(bytes.Length) && (bytes.Length < LongResponseLength || TryRetainLongResponse(bytes))
-            ? bytes
-            : Spill(ResponseFile(), bytes.Span);
+    public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes)
+    {
+        var isShort = bytes.Length < LongResponseLength;
+        var staysInMemory = TryReserve(bytes.Length) && (isShort || TryRetainLongResponse(bytes));
+        return staysInMemory ? bytes : Spill(ResponseFile(), bytes.Span);
+    }
 
     /// <summary>
     /// Frees the disk space of responses that were sent. Called by one thread other than the applying one.
@@ -87,12 +94,12 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     /// <summary>Begins the next entry.</summary>
     public void Clear()
     {
-        _values?.Dispose();
-        _values = null;
+        _valueFile?.Dispose();
+        _valueFile = null;
         _reservedBytes = 0;
     }
 
-    public void Dispose() => _values?.Dispose();
+    public void Dispose() => _valueFile?.Dispose();
 
     /// <summary>
     /// Counts a long value that a response keeps in memory. False if all such values together would exceed the budget,
@@ -127,17 +134,17 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
 
     private StoreFile ResponseFile()
     {
-        if (_responses is null || !_responses.TryGetTarget(out var file) || file.Length >= MaxResponseFileLength)
+        if (_responseFile is null || !_responseFile.TryGetTarget(out var file) || file.Length >= MaxResponseFileLength)
         {
-            file = Create();
-            _responses = new WeakReference<StoreFile>(file);
-            _responseFiles.Enqueue(_responses);
+            file = CreateUnlinkedFile();
+            _responseFile = new WeakReference<StoreFile>(file);
+            _responseFiles.Enqueue(_responseFile);
         }
 
         return file;
     }
 
-    private StoreFile Create()
+    private StoreFile CreateUnlinkedFile()
     {
         var file = new StoreFile(folder, "entry.spill", FileMode.Create);
         // Unlink the file at once. It stays usable while it is open, and a crash leaves nothing behind.

@@ -19,11 +19,11 @@ internal sealed class EntryRowIterator : IRowIterator
 
     // The positions in the two sources: whether the cursor is on a row, and the index into _pendingKeys.
     private bool _hasStored;
-    private int _next;
+    private int _pendingIndex;
 
-    // Whether the current row is the pending one, which is then in _row, rather than the cursor's.
+    // Whether the current row is the pending one, which is then in _pendingRow, rather than the cursor's.
     private bool _onPending;
-    private PendingRow _row;
+    private PendingRow _pendingRow;
 
     /// <summary>Opens the iterator.</summary>
     /// <param name="database">The database, which must stay open meanwhile.</param>
@@ -82,17 +82,17 @@ internal sealed class EntryRowIterator : IRowIterator
 
     public ReadOnlySpan<byte> Key => RowKey.KeyOf(StoredKey);
 
-    public RowMetadata Metadata => _onPending ? _row.Metadata : RowRecord.Read(Record).Metadata;
+    public RowMetadata Metadata => _onPending ? _pendingRow.Metadata : RowRecord.Read(Record).Metadata;
 
     public string? ContentType => Names.OrNull(RowRecord.Read(Record).ContentType);
 
     public ReadOnlySpan<byte> Value => RowRecord.Read(Record).Value;
 
     /// <summary>The row's key with its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> StoredKey => _onPending ? _pendingKeys[_next].Span : _cursor!.Key;
+    public ReadOnlySpan<byte> StoredKey => _onPending ? _pendingKeys[_pendingIndex].Span : _cursor!.Key;
 
     /// <summary>The row's record; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Record => _onPending ? _row.Record.Span : _cursor!.Value;
+    public ReadOnlySpan<byte> Record => _onPending ? _pendingRow.Record.Span : _cursor!.Value;
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -102,10 +102,19 @@ internal sealed class EntryRowIterator : IRowIterator
             return false;
         }
 
-        Move();
-        while (_hasStored || _next < _pendingKeys.Count)
+        if (_started)
         {
-            var order = Order();
+            MoveCurrentSource();
+        }
+        else
+        {
+            _started = true;
+            _hasStored = _descending ? _cursor.Last() : _cursor.First();
+        }
+
+        while (_hasStored || _pendingIndex < _pendingKeys.Count)
+        {
+            var order = CompareSources();
             _onPending = order >= 0;
             // The entry has changed this stored row, so skip the stored version.
             if (order == 0)
@@ -113,26 +122,13 @@ internal sealed class EntryRowIterator : IRowIterator
                 _hasStored = MoveStored();
             }
 
-            if (!_onPending)
-            {
-                // Skip a stored row in a cleared range. RevisionOf is the revision that cleared it; 0 for none.
-                if (_cleared.Any && _cleared.RevisionOf(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value)) > 0)
-                {
-                    _hasStored = MoveStored();
-                    continue;
-                }
-
-                return true;
-            }
-
-            // Skip a pending row that the entry has removed, singly or with a range. TryGet also loads _row.
-            Invariant.Holds(_pending.TryGet(_pendingKeys[_next].Span, out _row), "a listed row is pending");
-            if (_row.Metadata.Exists && _cleared.RevisionOf(_pendingKeys[_next].Span, _row.Metadata.Revision) == 0)
+            var exists = _onPending ? TryLoadPendingRow() : !IsStoredRowCleared();
+            if (exists)
             {
                 return true;
             }
 
-            _next++;
+            MoveCurrentSource();
         }
 
         return false;
@@ -140,19 +136,25 @@ internal sealed class EntryRowIterator : IRowIterator
 
     public void Dispose() => _cursor?.Dispose();
 
-    /// <summary>
-    /// Advances the source that supplied the current row. The first call positions the cursor instead.
-    /// </summary>
-    private void Move()
+    /// <summary>Loads the pending row; false if the entry has removed it, singly or with a range.</summary>
+    private bool TryLoadPendingRow()
     {
-        if (!_started)
+        var rowKey = _pendingKeys[_pendingIndex].Span;
+        Invariant.Holds(_pending.TryGet(rowKey, out _pendingRow), "a listed row is pending");
+        return _pendingRow.Metadata.Exists && !IsCleared(rowKey, _pendingRow.Metadata.Revision);
+    }
+
+    private bool IsStoredRowCleared() => _cleared.Any && IsCleared(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value));
+
+    /// <summary>Whether a range with this row was cleared after the revision that wrote the row.</summary>
+    private bool IsCleared(ReadOnlySpan<byte> rowKey, long written) => _cleared.RevisionOf(rowKey, written) > 0;
+
+    /// <summary>Advances the source that supplied the current row.</summary>
+    private void MoveCurrentSource()
+    {
+        if (_onPending)
         {
-            _started = true;
-            _hasStored = _descending ? _cursor!.Last() : _cursor!.First();
-        }
-        else if (_onPending)
-        {
-            _next++;
+            _pendingIndex++;
         }
         else
         {
@@ -166,15 +168,15 @@ internal sealed class EntryRowIterator : IRowIterator
     /// Negative if the stored row comes first, 0 if the entry has changed it, and positive if a changed row comes
     /// first.
     /// </summary>
-    private int Order()
+    private int CompareSources()
     {
         if (!_hasStored)
         {
             return 1;
         }
 
-        return _next == _pendingKeys.Count
+        return _pendingIndex == _pendingKeys.Count
             ? -1
-            : _cursor!.Key.SequenceCompareTo(_pendingKeys[_next].Span) * (_descending ? -1 : 1);
+            : _cursor!.Key.SequenceCompareTo(_pendingKeys[_pendingIndex].Span) * (_descending ? -1 : 1);
     }
 }

@@ -4,6 +4,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// One open database together with the objects that apply entries to it. A store switches to a new generation when it
 /// installs a snapshot from another node. Only the applying thread uses it.
 /// </summary>
+/// <remarks>
+/// An entry takes three steps. <see cref="Application"/> evaluates it, and its changes to rows, table sizes and stored
+/// outcomes collect in one write batch. <see cref="Commit"/> writes that batch. <see cref="Clear"/> resets all parts.
+/// </remarks>
 internal sealed class Generation : IDisposable
 {
     private readonly EntryBatch _batch;
@@ -39,7 +43,7 @@ internal sealed class Generation : IDisposable
     /// <summary>The oldest revision that can be read.</summary>
     public long Floor => _changes.Floor;
 
-    /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
+    /// <summary>The ranges that were deleted at once, and whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared => _changes.Cleared;
 
     /// <summary>
@@ -99,8 +103,8 @@ internal sealed class Generation : IDisposable
         _outcomes.Complete();
         _sizes.Complete(position.Revision);
         _batch.Put(Family.Meta, MetaRecords.AppliedKey, record);
-        // The argument is the store format that the features in use require.
-        _batch.Write(StoreFormat.Of(_changes.UsesFormer, _changes.HasProgress));
+        var requiredFormat = StoreFormat.Of(_changes.UsesFormer, _changes.HasProgress);
+        _batch.Write(requiredFormat);
         _changes.Accept(position.Revision);
         _outcomes.Accept();
         _sizes.Accept();

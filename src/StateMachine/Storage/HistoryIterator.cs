@@ -1,10 +1,15 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Iterates over the history row by row, stopping at the version that was current at a revision, and skipping rows that
-/// did not exist then. It advances only up to the bound that the caller gives, because there may be any number of rows
-/// to skip. A group is the key prefix that all versions of one row share; within it, newer versions come first.
+/// Supplies a scan at an old revision with the rows that have been removed since. It goes through the history row by
+/// row, and returns the version that each had at the revision. It advances only up to the bound that the caller gives,
+/// because there may be any number of rows to skip.
 /// </summary>
+/// <remarks>
+/// A key of the history is a group, which is the row's key in an escaped form, followed by a revision. Within a group,
+/// newer versions come first. For example, a row has a tombstone at 12, and versions at 9 and 5. At revision 10 the
+/// result is the version of 9. At revision 4 or 13 the row is skipped.
+/// </remarks>
 internal sealed class HistoryIterator : IPastRows
 {
     // Stepping over this many versions is cheaper than a seek.
@@ -14,12 +19,14 @@ internal sealed class HistoryIterator : IPastRows
     private readonly HistoryLookup _lookup;
     private readonly long _revision;
     private readonly bool _descending;
-    private byte[] _seekKey = new byte[HistoryKey.UsualLength];
-    private byte[] _key = new byte[RowKey.UsualLength];
-    private int _groupLength;
-    private int _keyLength;
-    private bool _started;
 
+    // The current row's group, and its row key (the key with its table in front): a buffer and a length for each.
+    private byte[] _group = new byte[HistoryKey.UsualLength];
+    private int _groupLength;
+    private byte[] _rowKey = new byte[RowKey.UsualLength];
+    private int _rowKeyLength;
+
+    private bool _started;
     private bool _isCursorValid;
 
     // Whether the cursor is still in the group of the row that was returned last.
@@ -50,12 +57,12 @@ internal sealed class HistoryIterator : IPastRows
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_key.AsSpan(0, _keyLength));
+    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKey.AsSpan(0, _rowKeyLength));
 
     /// <summary>The version's record; valid until the next move.</summary>
     public ReadOnlySpan<byte> Value => _isLookedUp ? _lookup.Value : _cursor.Value;
 
-    private ReadOnlySpan<byte> Group => _seekKey.AsSpan(0, _groupLength);
+    private ReadOnlySpan<byte> Group => _group.AsSpan(0, _groupLength);
 
     /// <summary>
     /// Moves to the next row that existed at the revision and comes before <paramref name="bound"/>. The caller merges
@@ -66,8 +73,9 @@ internal sealed class HistoryIterator : IPastRows
     {
         // Encode the bound as a group, so that it can be compared with the cursor's keys.
         var maxLength = HistoryKey.MaxLengthFor(bound);
-        var limit = maxLength <= HistoryKey.UsualLength ? stackalloc byte[HistoryKey.UsualLength] : new byte[maxLength];
-        limit = bound.IsEmpty ? default : limit[..HistoryKey.WriteGroup(limit, bound)];
+        var boundGroup =
+            maxLength <= HistoryKey.UsualLength ? stackalloc byte[HistoryKey.UsualLength] : new byte[maxLength];
+        boundGroup = bound.IsEmpty ? default : boundGroup[..HistoryKey.WriteGroup(boundGroup, bound)];
         if (!_started)
         {
             _isCursorValid = Start();
@@ -82,9 +90,9 @@ internal sealed class HistoryIterator : IPastRows
         {
             // The order is negative for a row before the bound, in the scan's direction. Stop at a row beyond the
             // bound. Skip the bound's own row, because the caller handles it.
-            var order = limit.IsEmpty
+            var order = boundGroup.IsEmpty
                 ? -1
-                : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(limit) * (_descending ? -1 : 1);
+                : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(boundGroup) * (_descending ? -1 : 1);
             if (order > 0)
             {
                 return false;
@@ -119,8 +127,8 @@ internal sealed class HistoryIterator : IPastRows
     private void EnterGroup()
     {
         var group = HistoryKey.GroupOf(_cursor.Key);
-        RowKey.EnsureCapacity(ref _seekKey, group.Length + HistoryKey.RevisionLength);
-        group.CopyTo(_seekKey);
+        RowKey.EnsureCapacity(ref _group, group.Length + HistoryKey.RevisionLength);
+        group.CopyTo(_group);
         _groupLength = group.Length;
     }
 
@@ -131,31 +139,27 @@ internal sealed class HistoryIterator : IPastRows
     {
         // Ascending, a group is entered at its newest version; descending, at its oldest.
         var entered = RowRecord.Read(_cursor.Value);
-        if (_descending)
+
+        // If even the newest version is old enough, it is the result. Any other version must be looked up.
+        _isLookedUp = _descending || entered.Metadata.Revision > _revision;
+        var wasCreatedLater = _descending && entered.Metadata.Created > _revision;
+        var wasRemovedEarlier = !_isLookedUp && entered.IsTombstone;
+        if (wasCreatedLater || wasRemovedEarlier)
         {
-            // The oldest version only shows whether the row had been created by then.
-            _isLookedUp = true;
-            if (entered.Metadata.Created > _revision)
-            {
-                return false;
-            }
-        }
-        else
-        {
-            // If even the newest version is old enough, it is the result, and needs no lookup.
-            _isLookedUp = entered.Metadata.Revision > _revision;
-            if (!_isLookedUp && entered.IsTombstone)
-            {
-                return false;
-            }
+            return false;
         }
 
-        // Decode the group into a row key. Both begin with the table's length (one byte) and name.
-        var prefix = 1 + Group[0];
-        RowKey.EnsureCapacity(ref _key, _groupLength);
-        Group[..prefix].CopyTo(_key);
-        _keyLength = prefix + HistoryKey.ReadKey(_key.AsSpan(prefix), Group);
-        return !_isLookedUp || _lookup.FindAt(_key.AsSpan(0, _keyLength), current: RowMetadata.None, _revision);
+        DecodeRowKey();
+        return !_isLookedUp || _lookup.FindAt(_rowKey.AsSpan(0, _rowKeyLength), current: RowMetadata.None, _revision);
+    }
+
+    /// <summary>Decodes the group into a row key. Both begin with the table's length (one byte) and name.</summary>
+    private void DecodeRowKey()
+    {
+        var prefixLength = 1 + Group[0];
+        RowKey.EnsureCapacity(ref _rowKey, _groupLength);
+        Group[..prefixLength].CopyTo(_rowKey);
+        _rowKeyLength = prefixLength + HistoryKey.ReadKey(_rowKey.AsSpan(prefixLength), Group);
     }
 
     /// <summary>Moves the cursor to the next row in the scan's direction; false if there is none.</summary>
@@ -181,9 +185,9 @@ internal sealed class HistoryIterator : IPastRows
         }
 
         // A group ends in 0x00 0x00, and 0x00 0x01 never occurs in a key, so this seeks to just after the group.
-        _seekKey[_groupLength - 1] = 1;
+        _group[_groupLength - 1] = 1;
         var isValid = _cursor.AtOrAfter(Group);
-        _seekKey[_groupLength - 1] = 0;
+        _group[_groupLength - 1] = 0;
         return isValid;
     }
 

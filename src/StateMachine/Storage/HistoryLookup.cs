@@ -6,6 +6,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// replaced it, so it is reached by stepping back from a newer version. A store of the older format has only the
 /// first family.
 /// </summary>
+/// <remarks>
+/// For example, a row was written at the revisions 5, 9 and 14, and revision 6 is requested. Former has the version of
+/// 9 under 14, and the version of 5 under 9, so two steps lead there. Each Find method returns whether it has found a
+/// version, which is then in <see cref="Value"/>.
+/// </remarks>
 /// <param name="view">The view to read in.</param>
 /// <param name="end">
 /// A history key after all rows that will be requested, which bounds the searches; null for none.
@@ -20,9 +25,9 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     /// <summary>
     /// The record that was found, by a point lookup (which pins it) or else by the cursor; valid until the next search.
     /// </summary>
-    public ReadOnlySpan<byte> Value => _pinned.Found ? _pinned.Bytes : History.Value;
+    public ReadOnlySpan<byte> Value => _pinned.Found ? _pinned.Bytes : HistoryCursor.Value;
 
-    private Cursor History
+    private Cursor HistoryCursor
     {
         get
         {
@@ -47,17 +52,19 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         Release();
         var seekKey = HistoryKeyOf(rowKey, revision);
         // Newer versions come first, so the first one from here on is the newest at the revision.
-        return History.AtOrAfter(seekKey) && IsOfRow(seekKey) && !RowRecord.Read(History.Value).IsTombstone;
+        return HistoryCursor.AtOrAfter(seekKey)
+            && IsCursorOnRow(seekKey)
+            && !RowRecord.Read(HistoryCursor.Value).IsTombstone;
     }
 
     /// <summary>Finds the superseded version that a revision wrote.</summary>
     public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision) =>
-        Pin(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, current, revision);
+        TryGet(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, current, revision);
 
     /// <summary>Finds the version that was written at one revision, and replaced or removed at another.</summary>
     public bool FindReplaced(ReadOnlySpan<byte> rowKey, long written, long replacedAt) =>
-        (view.Database.UsesFormer && PinFormer(rowKey, replacedAt))
-        || Pin(Family.History, HistoryKeyOf(rowKey, written));
+        (view.Database.UsesFormer && TryGetFormer(rowKey, replacedAt))
+        || TryGet(Family.History, HistoryKeyOf(rowKey, written));
 
     public void Dispose()
     {
@@ -75,37 +82,42 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         }
 
         // Most readers are one version behind, and so need no cursor.
-        var from = current;
-        if (StepBack(rowKey, ref from, revision, maxSteps: 1))
+        var version = current;
+        if (StepBack(rowKey, ref version, revision, maxSteps: 1))
         {
             return true;
         }
 
-        // Otherwise step back from the nearest newer version in the History family. The bounds keep RocksDB from
-        // scanning the deleted versions of any number of other rows.
+        // Otherwise step back from the nearest newer version in the History family, if there is one. Newer versions
+        // sort first, so that is the last one before the revision's key. The bounds keep RocksDB from scanning the
+        // deleted versions of any number of other rows.
         var seekKey = HistoryKeyOf(rowKey, revision);
-        using var newer = view.OpenCursor(Family.History, HistoryKey.GroupOf(seekKey), seekKey);
-        from = newer.Last() ? RowRecord.Read(newer.Value).Metadata : from;
-        return StepBack(rowKey, ref from, revision, maxSteps: int.MaxValue);
+        using var newerVersions = view.OpenCursor(Family.History, HistoryKey.GroupOf(seekKey), seekKey);
+        if (newerVersions.Last())
+        {
+            version = RowRecord.Read(newerVersions.Value).Metadata;
+        }
+
+        return StepBack(rowKey, ref version, revision, maxSteps: int.MaxValue);
     }
 
     /// <summary>
     /// Steps back through <see cref="Family.Former"/> until a version is old enough (true), or the next one is not in
     /// that family.
     /// </summary>
-    private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int maxSteps)
+    private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata version, long revision, int maxSteps)
     {
         for (var stepsLeft = maxSteps; stepsLeft > 0; stepsLeft--)
         {
             // Version 1 has no predecessor, and a row that was created after the revision did not exist then.
-            var hasEarlierVersion = from.Version > 1 && from.Created <= revision;
-            if (!hasEarlierVersion || !PinFormer(rowKey, from.Revision))
+            var hasEarlierVersion = version.Version > 1 && version.Created <= revision;
+            if (!hasEarlierVersion || !TryGetFormer(rowKey, version.Revision))
             {
                 return false;
             }
 
-            from = RowRecord.Read(_pinned.Bytes).Metadata;
-            if (from.Revision <= revision)
+            version = RowRecord.Read(_pinned.Bytes).Metadata;
+            if (version.Revision <= revision)
             {
                 return true;
             }
@@ -124,13 +136,14 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         return _seekKey.AsSpan(0, HistoryKey.WriteRevision(_seekKey, group, revision));
     }
 
-    private bool IsOfRow(ReadOnlySpan<byte> seekKey) =>
-        HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(seekKey));
+    private bool IsCursorOnRow(ReadOnlySpan<byte> seekKey) =>
+        HistoryKey.GroupOf(HistoryCursor.Key).SequenceEqual(HistoryKey.GroupOf(seekKey));
 
-    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) =>
-        Pin(Family.Former, FormerVersions.KeyOf(ref _seekKey, replacedAt, rowKey));
+    private bool TryGetFormer(ReadOnlySpan<byte> rowKey, long replacedAt) =>
+        TryGet(Family.Former, FormerVersions.KeyOf(ref _seekKey, replacedAt, rowKey));
 
-    private bool Pin(Family family, ReadOnlySpan<byte> key)
+    /// <summary>Looks up one key, and keeps its record pinned in RocksDB as the <see cref="Value"/>.</summary>
+    private bool TryGet(Family family, ReadOnlySpan<byte> key)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         Release();

@@ -115,39 +115,51 @@ internal sealed class HistorySweep(Database database)
             if (changes.Kind == ChangeOperation.Clear)
             {
                 removed += RemoveRange(batch, revision, changes, withTombstones);
-                continue;
             }
-
-            var length = RowKey.Write(ref _rowKey, changes.Table, changes.Key);
-            var rowKey = _rowKey.AsSpan(0, length);
-            // The group is the key prefix that all versions of the row share in the History family.
-            var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
-            // Previous is the revision of the superseded version; 0 if this change created the row.
-            if (changes.Previous > 0)
+            else
             {
-                // An updated version may be in the Former family. A deleted one is always in the History family.
-                if (changes.Kind == ChangeOperation.Delete || !TryRemoveFormer(batch, revision, rowKey))
-                {
-                    RemoveFromHistory(batch, groupLength, changes.Previous);
-                }
-
-                removed++;
+                removed += RemoveRow(batch, revision, changes, withTombstones);
+                WriteIfFull(batch);
             }
+        }
 
-            if (withTombstones && changes.Kind == ChangeOperation.Delete)
+        return removed;
+    }
+
+    /// <summary>Deletes the version that a change of one row superseded, and the tombstone of a delete.</summary>
+    private long RemoveRow(WriteBatch batch, long revision, in ChangeReader change, bool withTombstones)
+    {
+        var removed = 0L;
+        var length = RowKey.Write(ref _rowKey, change.Table, change.Key);
+        var rowKey = _rowKey.AsSpan(0, length);
+        // The group is the key prefix that all versions of the row share in the History family.
+        var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
+        var isDelete = change.Kind == ChangeOperation.Delete;
+
+        // Previous is the revision of the superseded version; 0 if this change created the row.
+        if (change.Previous > 0)
+        {
+            // An updated version may be in the Former family. A deleted one is always in the History family.
+            var wasInFormer = !isDelete && TryRemoveFormer(batch, revision, rowKey);
+            if (!wasInFormer)
             {
-                RemoveFromHistory(batch, groupLength, revision);
-                removed++;
+                RemoveFromHistory(batch, groupLength, change.Previous);
             }
 
-            WriteIfFull(batch);
+            removed++;
+        }
+
+        if (withTombstones && isDelete)
+        {
+            RemoveFromHistory(batch, groupLength, revision);
+            removed++;
         }
 
         return removed;
     }
 
     /// <summary>
-    /// Deletes the last versions of the rows of a cleared range. Each follows its tombstone in the history.
+    /// Deletes the tombstones that a cleared range left in the history, and the last version of each of its rows.
     /// </summary>
     private long RemoveRange(WriteBatch batch, long revision, in ChangeReader range, bool withTombstones)
     {
@@ -163,6 +175,7 @@ internal sealed class HistorySweep(Database database)
                 removed++;
             }
 
+            // Previous is 0 if the last version is gone already.
             if (rows.Previous > 0)
             {
                 database.Delete(batch, Family.History, rows.KeyOf(rows.Previous));

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The index from leases to their rows in <see cref="Family.LeaseRows"/>, with the current entry's changes. It is
-/// derived from the rows.
+/// Lists the rows of each lease, so that the end of a lease finds the rows to remove. The lists are stored in the
+/// column family <see cref="Family.LeaseRows"/>. Reads include the changes of the log entry that is being applied.
 /// <code>
 /// key = lease:u64 (big-endian), row key (see <see cref="RowKey"/>); value = nothing
 /// </code>
@@ -121,14 +121,7 @@ internal sealed class LeaseIndex
         {
             if (key.AsSpan().StartsWith(from))
             {
-                if (listed)
-                {
-                    keys.Add(key);
-                }
-                else
-                {
-                    keys.Remove(key);
-                }
+                AddOrRemove(keys, key, listed);
             }
         }
 
@@ -159,14 +152,7 @@ internal sealed class LeaseIndex
         {
             if (IsIn(table, range, key))
             {
-                if (listed)
-                {
-                    keys.Add(key);
-                }
-                else
-                {
-                    keys.Remove(key);
-                }
+                AddOrRemove(keys, key, listed);
             }
         }
 
@@ -175,6 +161,19 @@ internal sealed class LeaseIndex
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear() => _pending.Clear();
+
+    /// <summary>Applies one of the current entry's changes to keys that were read from the database.</summary>
+    private static void AddOrRemove(SortedSet<byte[]> keys, byte[] key, bool listed)
+    {
+        if (listed)
+        {
+            keys.Add(key);
+        }
+        else
+        {
+            keys.Remove(key);
+        }
+    }
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key)
     {

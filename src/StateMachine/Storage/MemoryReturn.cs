@@ -36,11 +36,15 @@ public static class MemoryReturn
 
     private static readonly Lock _collecting = new();
 
+    // The baselines from which growth is measured: the heap (for AfterRecord), the resident size (for
+    // CollectIfNearLimit) and the large object heap (for AfterEntry), each after a forced collection.
     private static long _heapAfterCollection;
     private static long _residentAfterCollection;
+    private static long _largeObjectsAfterCollection;
+
+    // What large entries have allocated since the last collection, and what entries have used since the last trim.
     private static long _garbageSinceCollection;
     private static long _bytesSinceTrim;
-    private static long _largeObjectsAfterCollection;
 
     // The total that the process had allocated when it started the last background collection.
     private static long _allocatedAtBackground;
@@ -79,10 +83,7 @@ public static class MemoryReturn
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void AfterEntry(int length, long allocated)
     {
-        // Only entries that allocate much by themselves, a 64th of the heap's limit, count towards the threshold.
-        var allocatedMuch = allocated > _garbageThreshold / 8;
-        var hasMuchGarbage =
-            allocatedMuch && Interlocked.Add(ref _garbageSinceCollection, allocated) > _garbageThreshold;
+        var hasMuchGarbage = CountGarbage(allocated);
         var isLong = length + allocated > MaxShortLength;
         var isDue = hasMuchGarbage || (isLong && HasLittleMemory && HaveLargeObjectsGrown());
         if (isDue && IsCollectionQuick)
@@ -201,6 +202,14 @@ public static class MemoryReturn
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             Trim();
         }
+    }
+
+    /// <summary>Counts what an entry has allocated, and returns whether the total is worth a collection.</summary>
+    private static bool CountGarbage(long allocated)
+    {
+        // Only entries that allocate much by themselves, a 64th of the heap's limit, count.
+        var allocatedMuch = allocated > _garbageThreshold / 8;
+        return allocatedMuch && Interlocked.Add(ref _garbageSinceCollection, allocated) > _garbageThreshold;
     }
 
     /// <summary>Whether large objects have grown by a 16th of the heap's limit since the last collection.</summary>

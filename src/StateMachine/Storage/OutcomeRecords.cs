@@ -14,13 +14,15 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// An outcome is the stored result of a request with an idempotency key. The index by time serves to evict the oldest.
+/// For each entry, the store calls <see cref="Complete"/> before it writes the batch, <see cref="Accept"/> if that
+/// succeeds, and <see cref="Clear"/> in any case.
 /// </remarks>
 internal sealed class OutcomeRecords : IOutcomeRecords
 {
     private const byte ByKey = 1;
     private const byte ByTime = 2;
     private const int TimeLength = 8;
-    private const int ReadAhead = 64;
+    private const int ReadAheadCount = 64;
 
     /// <summary>The exclusive end of the index by time.</summary>
     public static readonly byte[] EndOfTimeIndex = [ByTime + 1];
@@ -38,28 +40,28 @@ internal sealed class OutcomeRecords : IOutcomeRecords
 
     // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom, the key in the index by
     // time at which the next read starts.
-    private readonly Queue<OutcomeRecordInfo> _oldest = new();
+    private readonly Queue<OutcomeRecordInfo> _readAhead = new();
     private byte[] _nextFrom = [ByTime];
 
     // Whether the entry removed a stored record other than the first of that queue.
     private bool _removedFromMiddle;
 
     // The totals before the current entry, and with its changes.
-    private (long Count, long Bytes) _stored;
-    private (long Count, long Bytes) _now;
+    private (long Count, long Bytes) _storedTotals;
+    private (long Count, long Bytes) _totals;
 
     public OutcomeRecords(Database database, EntryBatch batch, EntryMemory memory)
     {
         _database = database;
         _batch = batch;
         _memory = memory;
-        _stored = StoreFormat.ReadOutcomeTotals(database);
-        _now = _stored;
+        _storedTotals = StoreFormat.ReadOutcomeTotals(database);
+        _totals = _storedTotals;
     }
 
-    public long Count => _now.Count;
+    public long Count => _totals.Count;
 
-    public long Bytes => _now.Bytes;
+    public long Bytes => _totals.Bytes;
 
     public byte[]? Find(byte[] key)
     {
@@ -82,24 +84,20 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _changed[key] = _memory.Retain(record);
         _added[timeKey] = record.Length;
         _earliestAddedTime = Math.Min(_earliestAddedTime, time);
-        _now = (_now.Count + 1, _now.Bytes + record.Length);
+        _totals = (_totals.Count + 1, _totals.Bytes + record.Length);
     }
 
     public void Forget(in OutcomeRecordInfo record)
     {
         var timeKey = TimeIndexKeyOf(record.Time, record.Key);
         // Usually the oldest record is evicted. One from the middle goes when an expired key is used again.
-        if (
-            _oldest.TryPeek(out var oldest)
-            && oldest.Time == record.Time
-            && oldest.Key.AsSpan().SequenceEqual(record.Key)
-        )
+        if (IsFirstOfReadAhead(record))
         {
-            _oldest.Dequeue();
+            _readAhead.Dequeue();
         }
-        else
+        else if (!_added.ContainsKey(timeKey))
         {
-            _removedFromMiddle |= !_added.ContainsKey(timeKey);
+            _removedFromMiddle = true;
         }
 
         _batch.Delete(Family.Keys, KeyOf(record.Key));
@@ -107,19 +105,23 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _changed[record.Key] = null;
         _added.Remove(timeKey);
         _removed.Add(timeKey);
-        _now = (_now.Count - 1, _now.Bytes - record.Length);
+        _totals = (_totals.Count - 1, _totals.Bytes - record.Length);
     }
 
     /// <summary>The oldest record, including the current entry's changes; null if there is none.</summary>
     public OutcomeRecordInfo? Oldest()
     {
         var stored = OldestStored();
-        if (_added.Count == 0 || stored?.Time < _earliestAddedTime)
-        {
-            return stored;
-        }
+        var isStoredOldest = _added.Count == 0 || stored?.Time < _earliestAddedTime;
+        return isStoredOldest ? stored : OldestWithAdded(stored);
+    }
 
-        // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
+    /// <summary>
+    /// Finds the oldest among the oldest stored record and those that the current entry has added. This is rare:
+    /// nothing is stored yet, or all stored records have the same time as the new ones.
+    /// </summary>
+    private OutcomeRecordInfo OldestWithAdded(OutcomeRecordInfo? stored)
+    {
         var oldestTimeKey = EndOfTimeIndex;
         var length = 0;
         if (stored is { } first)
@@ -128,16 +130,16 @@ internal sealed class OutcomeRecords : IOutcomeRecords
             length = first.Length;
         }
 
-        foreach (var (timeKey, added) in _added)
+        foreach (var (timeKey, addedLength) in _added)
         {
             if (timeKey.Span.SequenceCompareTo(oldestTimeKey) < 0)
             {
                 oldestTimeKey = timeKey.ToArray();
-                length = added;
+                length = addedLength;
             }
         }
 
-        return Read(oldestTimeKey, length);
+        return InfoOf(oldestTimeKey, length);
     }
 
     /// <summary>Adds the counts to the entry's batch, if they changed.</summary>
@@ -146,7 +148,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         if (_changed.Count > 0)
         {
             Span<byte> record = stackalloc byte[MetaRecords.OutcomeTotalsLength];
-            MetaRecords.WriteOutcomeTotals(record, _now.Count, _now.Bytes);
+            MetaRecords.WriteOutcomeTotals(record, _totals.Count, _totals.Bytes);
             _batch.Put(Family.Meta, MetaRecords.OutcomeTotalsKey, record);
         }
     }
@@ -166,7 +168,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
             ResetReadAhead();
         }
 
-        _stored = _now;
+        _storedTotals = _totals;
         ResetChanges();
     }
 
@@ -176,7 +178,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         if (_changed.Count > 0)
         {
             ResetReadAhead();
-            _now = _stored;
+            _totals = _storedTotals;
             ResetChanges();
         }
     }
@@ -194,12 +196,15 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         return timeKey;
     }
 
-    private static OutcomeRecordInfo Read(ReadOnlySpan<byte> timeKey, int length) =>
+    private static OutcomeRecordInfo InfoOf(ReadOnlySpan<byte> timeKey, int length) =>
         new(BinaryPrimitives.ReadInt64BigEndian(timeKey[1..]), timeKey[(1 + TimeLength)..].ToArray(), length);
+
+    private bool IsFirstOfReadAhead(in OutcomeRecordInfo record) =>
+        _readAhead.TryPeek(out var first) && first.Time == record.Time && first.Key.AsSpan().SequenceEqual(record.Key);
 
     private void ResetReadAhead()
     {
-        _oldest.Clear();
+        _readAhead.Clear();
         _nextFrom = [ByTime];
     }
 
@@ -212,18 +217,19 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _earliestAddedTime = long.MaxValue;
     }
 
+    /// <summary>The oldest record in the database that the current entry has not removed; null for none.</summary>
     private OutcomeRecordInfo? OldestStored()
     {
         while (true)
         {
-            while (_oldest.TryPeek(out var oldest))
+            while (_readAhead.TryPeek(out var oldest))
             {
                 if (!_removed.Contains(TimeIndexKeyOf(oldest.Time, oldest.Key)))
                 {
                     return oldest;
                 }
 
-                _oldest.Dequeue();
+                _readAhead.Dequeue();
             }
 
             if (!ReadMore())
@@ -238,14 +244,14 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     {
         // The snapshot 0 means the newest state.
         using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, EndOfTimeIndex);
-        for (var isValid = cursor.First(); isValid && _oldest.Count < ReadAhead; isValid = cursor.Next())
+        for (var isValid = cursor.First(); isValid && _readAhead.Count < ReadAheadCount; isValid = cursor.Next())
         {
             Invariant.Holds(cursor.Value.Length == 4, "a kept record's length is there");
-            _oldest.Enqueue(Read(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
+            _readAhead.Enqueue(InfoOf(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
             // A key followed by a zero byte is the lowest key after it.
             _nextFrom = [.. cursor.Key, 0];
         }
 
-        return _oldest.Count > 0;
+        return _readAhead.Count > 0;
     }
 }

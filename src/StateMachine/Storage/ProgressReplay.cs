@@ -11,8 +11,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// <param name="changes">The store.</param>
 internal sealed class ProgressReplay(RowChanges changes)
 {
-    private static readonly byte[] _definitions = Encoding.UTF8.GetBytes(SystemTables.Subscriptions);
-    private static readonly byte[] _info = Encoding.UTF8.GetBytes(SystemTables.SubscriptionInfo);
+    private static readonly byte[] _definitionsTable = Encoding.UTF8.GetBytes(SystemTables.Subscriptions);
+    private static readonly byte[] _infoTable = Encoding.UTF8.GetBytes(SystemTables.SubscriptionInfo);
 
     // The subscriptions whose definition was written since the end of the last backup.
     private readonly HashSet<string> _redefined = [];
@@ -20,26 +20,40 @@ internal sealed class ProgressReplay(RowChanges changes)
     /// <summary>Called for each row that the replay writes.</summary>
     public void OnWrite(byte[] table, byte[] key, ReadOnlySpan<byte> value, long revision)
     {
-        if (table.AsSpan().SequenceEqual(_definitions))
+        if (table.AsSpan().SequenceEqual(_definitionsTable))
         {
-            // The subscription was redefined. Remove its secrets, because they may be for another receiver.
-            var name = Encoding.UTF8.GetString(key);
-            changes.SaveProgress(name, ProgressPart.Secrets, record: null);
-            _ = _redefined.Add(name);
+            OnDefined(Encoding.UTF8.GetString(key));
         }
-        else if (table.AsSpan().SequenceEqual(_info) && SubscriptionStart.NameOf(key) is { } name)
+        else if (table.AsSpan().SequenceEqual(_infoTable) && SubscriptionStart.NameOf(key) is { } name)
         {
-            // This row records where the subscription was started or rewound to, so its position is reset to that.
-            var created = changes.Find(_definitions, Encoding.UTF8.GetBytes(name)).Created;
-            var start = SubscriptionStart.Read(value).ToProgress(cluster: 0);
-            changes.SaveProgress(name, ProgressPart.Position, new ProgressRecord(created, revision, start.ToArray()));
+            OnStarted(name, value, revision);
         }
+    }
+
+    /// <summary>Removes a subscription's secrets when it is defined anew: they may be for another receiver.</summary>
+    private void OnDefined(string name)
+    {
+        changes.SaveProgress(name, ProgressPart.Secrets, record: null);
+        _ = _redefined.Add(name);
+    }
+
+    /// <summary>Resets a subscription's position to where a row says that it was started, or rewound to.</summary>
+    private void OnStarted(string name, ReadOnlySpan<byte> startRow, long revision)
+    {
+        var created = changes.Find(_definitionsTable, Encoding.UTF8.GetBytes(name)).Created;
+        var start = SubscriptionStart.Read(startRow).ToProgress(cluster: 0);
+        changes.SaveProgress(name, ProgressPart.Position, new ProgressRecord(created, revision, start.ToArray()));
     }
 
     /// <summary>Called for each row that the replay removes. A deleted subscription loses all its records.</summary>
     public void OnRemove(byte[] table, byte[] key)
     {
-        foreach (var part in table.AsSpan().SequenceEqual(_definitions) ? ProgressRecord.Parts : [])
+        if (!table.AsSpan().SequenceEqual(_definitionsTable))
+        {
+            return;
+        }
+
+        foreach (var part in ProgressRecord.Parts)
         {
             changes.SaveProgress(Encoding.UTF8.GetString(key), part, record: null);
         }
@@ -48,11 +62,15 @@ internal sealed class ProgressReplay(RowChanges changes)
     /// <summary>Stores a record from the backup's end, if it is valid at the replay's position.</summary>
     public void Store(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
+        var definition = changes.Find(_definitionsTable, name);
+
         // Before the end, only secrets can be valid. They change only together with the definition's row, so they are
-        // valid once that row is replayed. The record must not be of another subscription of the same name.
-        var row = changes.Find(_definitions, name);
-        var isValid = isAtEnd || (part == ProgressPart.Secrets && record.Written <= row.Revision);
-        if (isValid && row.Created == record.Created)
+        // valid once the replay has reached the revision of that row which the record names (Written).
+        var isValid = isAtEnd || (part == ProgressPart.Secrets && record.Written <= definition.Revision);
+
+        // A subscription that was deleted and created again has the same name, but another creation revision.
+        var isSameSubscription = definition.Created == record.Created;
+        if (isValid && isSameSubscription)
         {
             changes.SaveProgress(Encoding.UTF8.GetString(name), part, record);
         }
@@ -69,8 +87,8 @@ internal sealed class ProgressReplay(RowChanges changes)
     {
         foreach (var name in _redefined)
         {
-            var row = changes.Find(_definitions, Encoding.UTF8.GetBytes(name));
-            if (row.Exists && !changes.Find(_info, SubscriptionStart.KeyOf(name)).Exists)
+            var row = changes.Find(_definitionsTable, Encoding.UTF8.GetBytes(name));
+            if (row.Exists && !changes.Find(_infoTable, SubscriptionStart.KeyOf(name)).Exists)
             {
                 var unknown = new ProgressRecord(row.Created, row.Revision, SubscriptionProgress.Unknown.ToArray());
                 changes.SaveProgress(name, ProgressPart.Position, unknown);

@@ -57,9 +57,8 @@ internal sealed class RangeIterator : IDisposable
             // Finding the changed rows in the change log is cheaper than scanning the history, if there are few.
             _removedRows = ChangedRows.TryOpen(view, from, to, revision, descending);
             _removedRows ??= new HistoryIterator(view, from, to, revision, descending);
+            _earlierVersions = new HistoryLookup(view);
         }
-
-        _earlierVersions = _removedRows is null ? null : new HistoryLookup(view);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
@@ -85,19 +84,16 @@ internal sealed class RangeIterator : IDisposable
         if (!_started)
         {
             _started = true;
-            _hasCurrent = SkipNewer(_descending ? _current.Last() : _current.First());
+            _hasCurrent = SkipNewerRows(_descending ? _current.Last() : _current.First());
         }
         else if (_onCurrent)
         {
-            _hasCurrent = SkipNewer(MoveCurrent());
+            _hasCurrent = SkipNewerRows(MoveCurrent());
         }
 
         while (true)
         {
-            // A removed row that sorts before the next current row comes first. NextBefore moves to such a row, or
-            // returns false; an empty bound means none. It skips the current row's own history, because SkipNewer has
-            // already chosen that row's version.
-            _onCurrent = _removedRows is null || !_removedRows.NextBefore(_hasCurrent ? _current.Key : default);
+            _onCurrent = !TryMoveToRemovedRow();
             if (!_onCurrent)
             {
                 return true;
@@ -114,7 +110,7 @@ internal sealed class RangeIterator : IDisposable
                 return true;
             }
 
-            _hasCurrent = SkipNewer(MoveCurrent());
+            _hasCurrent = SkipNewerRows(MoveCurrent());
         }
     }
 
@@ -125,6 +121,13 @@ internal sealed class RangeIterator : IDisposable
         _earlierVersions?.Dispose();
         _skip?.Dispose();
     }
+
+    /// <summary>
+    /// Moves to a row that was removed after the revision, and that comes before the next current row; false if there
+    /// is none. After the last current row the bound is empty, which lets all remaining ones through.
+    /// </summary>
+    private bool TryMoveToRemovedRow() =>
+        _removedRows is not null && _removedRows.NextBefore(bound: _hasCurrent ? _current.Key : default);
 
     private bool MoveCurrent() => _descending ? _current.Previous() : _current.Next();
 
@@ -137,16 +140,16 @@ internal sealed class RangeIterator : IDisposable
     /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only
     /// changed. <paramref name="isValid"/> and the result say whether the cursor is on a row, before and after.
     /// </summary>
-    private bool SkipNewer(bool isValid)
+    private bool SkipNewerRows(bool isValid)
     {
         _usesEarlierVersion = false;
         var skipped = 0L;
         while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(_current.Value) > _revision)
         {
             // The row was written after the revision. If it existed then, look up the version that it had.
-            var present = RowRecord.Read(_current.Value).Metadata;
+            var current = RowRecord.Read(_current.Value).Metadata;
             _usesEarlierVersion =
-                present.Created <= _revision && _earlierVersions.FindAt(_current.Key, present, _revision);
+                current.Created <= _revision && _earlierVersions.FindAt(_current.Key, current, _revision);
             if (_usesEarlierVersion)
             {
                 break;
@@ -162,7 +165,7 @@ internal sealed class RangeIterator : IDisposable
             skipped++;
             if (skipped % _view.Database.Options.StepsBeforeSkip == 0)
             {
-                isValid = Skip();
+                isValid = JumpAhead();
             }
         }
 
@@ -173,7 +176,7 @@ internal sealed class RangeIterator : IDisposable
     /// Jumps to the next key that may have existed at the revision. Without a usable index it stays where it is.
     /// </summary>
     /// <returns>Whether the cursor is on a row.</returns>
-    private bool Skip()
+    private bool JumpAhead()
     {
         _skip ??= _maySkip ? KeySkip.TryOpen(_view, _revision) : null;
         _maySkip = _skip is not null;
@@ -182,7 +185,12 @@ internal sealed class RangeIterator : IDisposable
             return true;
         }
 
-        return _skip.Nearest(_current.Key, _descending) is { } key
-            && (_descending ? _current.AtOrBefore(key) : _current.AtOrAfter(key));
+        if (_skip.Nearest(_current.Key, _descending) is not { } key)
+        {
+            // All remaining rows were inserted after the revision.
+            return false;
+        }
+
+        return _descending ? _current.AtOrBefore(key) : _current.AtOrAfter(key);
     }
 }

@@ -3,8 +3,14 @@ using System.Text;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Clears a range: removes all its rows at once. They stay in place, hidden, until they are settled, that is, moved to
-/// the history.
+/// The class collects the changes of one log entry in <c>batch</c>, for the RocksDB store <c>database</c>. This part
+/// measures ranges, and clears them: it removes all their rows at once. Those stay in place, hidden, until they are
+/// settled, that is, moved to the history.
+/// <para>
+/// <c>_revisionBeforeEntry</c> is the revision that RocksDB has, and <c>_pending</c> has the rows that the entry has
+/// changed since. <c>_found</c> and <c>FoundRecord</c> are the metadata and the bytes of the row that was looked up
+/// last, until <c>Release</c>. <c>sizes</c> has the totals of each table.
+/// </para>
 /// </content>
 internal sealed partial class RowChanges
 {
@@ -51,7 +57,8 @@ internal sealed partial class RowChanges
             return null;
         }
 
-        // Count the rows as they were before the entry, and correct that by the entry's own changes.
+        // Count the rows as they were before the entry, and correct that by the entry's own changes. If the
+        // index can't tell, the count is null, and adding to it leaves it null.
         var before = new AppliedPosition { Revision = _revisionBeforeEntry };
         using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revisionBeforeEntry), Cleared));
         var count = rows.CountFromIndex(table, range, _revisionBeforeEntry);
@@ -68,6 +75,7 @@ internal sealed partial class RowChanges
         return count;
     }
 
+    /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
     public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) =>
         _leases.InRange(table, range);
 
@@ -103,7 +111,9 @@ internal sealed partial class RowChanges
             return _found;
         }
 
-        PutTombstone(Supersede(rowKey, _found, FoundRecord), clearedAt);
+        // Supersede copies the version to the history. The tombstone's key reuses the prefix whose length it returns.
+        var prefixLength = Supersede(rowKey, _found, FoundRecord);
+        PutTombstone(prefixLength, clearedAt);
         batch.Delete(Family.Rows, rowKey);
         Release();
         return RowMetadata.None;

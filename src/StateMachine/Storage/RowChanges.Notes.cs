@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Stores the <see cref="Notes"/>: small replicated values outside the rows, which create no revision.
+/// The class collects the changes of one log entry in <c>batch</c>, for the RocksDB store <c>database</c>. This part
+/// writes the <see cref="Notes"/>: small replicated values outside the rows, which create no revision.
 /// </content>
 internal sealed partial class RowChanges
 {

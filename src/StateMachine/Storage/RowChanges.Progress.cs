@@ -2,17 +2,23 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The records of subscriptions.</content>
+/// <content>
+/// The class collects the changes of one log entry in <c>batch</c>, for the RocksDB store <c>database</c>. This part
+/// writes the records that a subscription has outside the rows: its delivery position, and its webhook's secrets. To
+/// keep a save short, deltas can follow a position. They are numbered from 1, and their count has a record of its own.
+/// </content>
 internal sealed partial class RowChanges
 {
     // The counts of deltas that this entry has changed. The database has them only once the batch is written.
     private readonly Dictionary<string, uint> _deltaCounts = [];
 
     /// <summary>
-    /// Whether the store has ever had such a record. It is never reset, because a failed entry is fatal to the store.
+    /// Whether the store has ever had such a record. An entry that is not written need not undo this, because such a
+    /// failure is fatal to the store.
     /// </summary>
     public bool HasProgress { get; private set; } = StoreFormat.HasProgress(database);
 
+    /// <summary>Replaces one of a subscription's records, or adds a delta. Null removes the record.</summary>
     public void SaveProgress(string name, ProgressPart part, ProgressRecord? record)
     {
         if (part == ProgressPart.Delta)
@@ -21,6 +27,7 @@ internal sealed partial class RowChanges
             return;
         }
 
+        // The deltas are changes to the old position, so they go with it.
         if (part == ProgressPart.Position)
         {
             RemoveDeltas(name);
@@ -34,13 +41,22 @@ internal sealed partial class RowChanges
 
         if (!HasProgress)
         {
-            // Raise the format, because an older version would drop the history that subscriptions hold.
-            batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.WithProgress]);
-            _usesFormer = true;
-            HasProgress = true;
+            UseFormatWithProgress();
         }
 
         batch.Put(Family.Meta, MetaRecords.ProgressKey(name, part), record.ToArray());
+    }
+
+    /// <summary>
+    /// Raises the store's format at its first subscription. Releases without subscriptions then can't open it; they
+    /// would drop the history that subscriptions still need.
+    /// </summary>
+    private void UseFormatWithProgress()
+    {
+        batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.WithProgress]);
+        // This format includes the previous one, which stores replaced versions in the column family Former.
+        _usesFormer = true;
+        HasProgress = true;
     }
 
     private void AddDelta(string name, ProgressRecord? record)
@@ -50,7 +66,8 @@ internal sealed partial class RowChanges
             return;
         }
 
-        var count = _deltaCounts[name] = CountDeltas(name) + 1;
+        var count = CountDeltas(name) + 1;
+        _deltaCounts[name] = count;
         Span<byte> bytes = stackalloc byte[sizeof(uint)];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes, count);
         batch.Put(Family.Meta, MetaRecords.DeltaCountKey(name), bytes);

@@ -41,6 +41,8 @@ internal sealed partial class RowChanges(
     // Reused buffers for the found row's key, and for a key in the history.
     private byte[] _key = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
+
+    // The list of each lease's rows.
     private readonly LeaseIndex _leases = new(database, batch);
     private long _revisionBeforeEntry = revision;
     private bool _usesFormer = database.UsesFormer;
@@ -48,6 +50,7 @@ internal sealed partial class RowChanges(
     // No later transaction of the entry will look up the last one's rows, so they need not be kept as pending.
     private bool _isLastTransaction;
 
+    // Whether the current transaction has called Expect.
     private bool _hasTransactionPrefetched;
 
     // Whether _recentRows has changes that are not yet written.
@@ -143,6 +146,7 @@ internal sealed partial class RowChanges(
         return Cleared.Any ? SettleIfCleared(rowKey) : _found;
     }
 
+    /// <summary>Returns a row's metadata, and makes its record available as <see cref="FoundRecord"/>.</summary>
     private RowMetadata LookUp(ReadOnlySpan<byte> rowKey)
     {
         if (_pending.TryGet(rowKey, out var pending))
@@ -171,23 +175,11 @@ internal sealed partial class RowChanges(
     {
         var rowKey = _key.AsSpan(0, _keyLength);
         var oldValueLength = _found.Exists ? RowRecord.Read(FoundRecord).Value.Length : 0;
-        sizes.Change(
-            RowKey.TableOf(rowKey),
-            _found.Exists
-                ? new TableSize(Rows: 0, value.Length - oldValueLength)
-                : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length)
-        );
-        // Keep the replaced version for reads at old revisions. Former is faster to write, but a reader must step back
-        // through it from a newer version. So it accepts only short rows, and leaves every eighth version to History,
-        // which bounds those steps.
-        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + oldValueLength))
-        {
-            batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
-        }
-        else
-        {
-            Supersede(rowKey, _found, FoundRecord);
-        }
+        var growth = _found.Exists
+            ? new TableSize(Rows: 0, value.Length - oldValueLength)
+            : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length);
+        sizes.Change(RowKey.TableOf(rowKey), growth);
+        KeepReplacedVersion(rowKey, after, oldValueLength);
 
         var length = RowRecord.LengthOf(after, contentType, value);
         var fitsBudget = memory.TryReserve(length);
@@ -202,6 +194,21 @@ internal sealed partial class RowChanges(
         Release();
         _hasUnwrittenCacheChanges = true;
         _recentRows.Set(rowKey, after, record.Span);
+    }
+
+    /// <summary>Stores the found row's version, which a write replaces, for reads at old revisions.</summary>
+    private void KeepReplacedVersion(ReadOnlySpan<byte> rowKey, in RowMetadata after, int oldValueLength)
+    {
+        // Former is faster to write than History, but a reader must step back through it from a newer version. So it
+        // accepts only short rows, and leaves every eighth version to History, which bounds those steps.
+        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + oldValueLength))
+        {
+            batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
+        }
+        else
+        {
+            Supersede(rowKey, _found, FoundRecord);
+        }
     }
 
     /// <summary>Removes the row that was found last, which must exist.</summary>
@@ -355,6 +362,7 @@ internal sealed partial class RowChanges(
         return groupLength;
     }
 
+    /// <summary>Makes a row's new state visible to the entry's later transactions, if there are any.</summary>
     private void AddPending(ReadOnlySpan<byte> rowKey, in PendingRow row)
     {
         if (!_isLastTransaction)

@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Reads the change log, and lists the tables.</summary>
+/// <content>
+/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part reads the change log, and lists the
+/// tables. <c>_iterators</c> has the open iterators, which the reader closes when it is disposed.
+/// </content>
 internal sealed partial class RowReader
 {
     /// <summary>
@@ -29,6 +32,8 @@ internal sealed partial class RowReader
         // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);
         Collect(Family.History, tables);
+
+        // The name follows the byte with its length.
         return [.. tables.Select(prefix => Encoding.UTF8.GetString(prefix.AsSpan(1)))];
     }
 

@@ -2,9 +2,10 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>
-/// Reads the outcomes stored under idempotency keys. Each has a record under its key, and an entry in an index by time.
-/// </summary>
+/// <content>
+/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part reads the outcomes that are stored
+/// under idempotency keys. The column family <c>Keys</c> has a record for each, and an entry in an index by time.
+/// </content>
 internal sealed partial class RowReader
 {
     /// <summary>
@@ -44,7 +45,7 @@ internal sealed partial class RowReader
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
-                yield return Read(cursor);
+                yield return ReadOutcomeAt(cursor);
             }
         }
         finally
@@ -54,7 +55,8 @@ internal sealed partial class RowReader
         }
     }
 
-    private StoredOutcomeRecord Read(Cursor cursor)
+    /// <summary>Reads the outcome that the cursor is on in the index by time.</summary>
+    private StoredOutcomeRecord ReadOutcomeAt(Cursor cursor)
     {
         // An index key is a prefix byte, the time, and the idempotency key.
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);

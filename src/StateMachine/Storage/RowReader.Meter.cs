@@ -1,6 +1,10 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Charges the rows that are read to a request.</summary>
+/// <content>
+/// The class reads rows from a snapshot of the store. This part reports the bytes that were read to a meter, so that
+/// they count against the limits of the request's caller. The read methods add their bytes here, and disposing the
+/// reader charges the rest.
+/// </content>
 internal sealed partial class RowReader
 {
     /// <summary>Short rows are added up to this many bytes, because each charge takes a lock.</summary>
@@ -9,8 +13,10 @@ internal sealed partial class RowReader
     private IRowMeter? _meter;
     private long _unchargedBytes;
 
+    /// <summary>Sets the meter. Without one, reads are free.</summary>
     public void ChargeTo(IRowMeter meter) => _meter = meter;
 
+    /// <summary>Counts a row's bytes, and returns the row.</summary>
     private Row Metered(Row row)
     {
         AddBytesRead(row.Key.Length + row.Value.Length);

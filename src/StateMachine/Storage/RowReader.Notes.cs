@@ -1,8 +1,12 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The <see cref="Notes"/>.</content>
+/// <content>
+/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part reads the <see cref="Notes"/>: small
+/// replicated values outside the rows, which are stored by name among the store's metadata.
+/// </content>
 internal sealed partial class RowReader
 {
+    /// <summary>Reads a note; empty if there is none.</summary>
     public byte[] ReadNote(ReadOnlySpan<byte> name)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

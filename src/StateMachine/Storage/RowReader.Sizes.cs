@@ -2,11 +2,11 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The counts and sizes of tables and ranges.</summary>
-/// <remarks>
-/// <c>view</c> is the snapshot that is read, and its floor is the oldest revision that it still has. A range whose
-/// bounds are both empty is the whole table. <c>IsEmpty</c> is true for a range that ends at or before its start.
-/// </remarks>
+/// <content>
+/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part counts and measures tables and
+/// ranges, and avoids a scan where it can. The view's floor is the oldest revision that it still has, and <c>Check</c>
+/// throws for a revision that it lacks. <c>IsEmpty</c> is true for a range that ends at or before its start.
+/// </content>
 internal sealed partial class RowReader
 {
     /// <summary>A known size that is older than this many revisions is counted again.</summary>
@@ -30,15 +30,15 @@ internal sealed partial class RowReader
             return 0;
         }
 
-        var isNow = revision == view.Position.Revision;
-        if (isNow && range is { Start.IsEmpty: true, End.IsEmpty: true })
+        var isNewestRevision = revision == view.Position.Revision;
+        if (isNewestRevision && IsWholeTable(range))
         {
             return SizeOf(table).Rows;
         }
 
         // Try a short scan first, unless a range was cleared (removed at once) recently. Its rows stay stored for a
         // while, and the scan might have to skip any number of them.
-        if (isNow && !view.Cleared.Any && CountFew(table, range) is { } few)
+        if (isNewestRevision && !view.Cleared.Any && CountFew(table, range) is { } few)
         {
             return few;
         }
@@ -71,33 +71,38 @@ internal sealed partial class RowReader
             return default;
         }
 
-        if (range is { Start.IsEmpty: true, End.IsEmpty: true })
+        if (IsWholeTable(range))
         {
             return SizeOf(table);
         }
 
-        return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? SumByScan(table, range, maxRows);
+        var updated = known.Revision > 0 ? UpdateKnownSize(table, range, known) : null;
+        return updated ?? SumByScan(table, range, maxRows);
     }
 
     /// <summary>
     /// Estimates the bytes of memory that removing a range needs, and stops counting above <paramref name="max"/>. A
-    /// clearing, which removes the range at once, needs memory only for the rows that are on leases.
+    /// clearing, which removes the range at once, needs memory only for the rows that are on leases. The result is 0
+    /// for a table that is too small to matter.
     /// </summary>
     public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
     {
         // An upper bound for removing the whole table: as if every row were on a lease, and all its bytes were keys.
-        var all = SizeOf(table);
-        var bound = (all.Rows * RemovalMemory.OfLeasedRow(keyLength: 0)) + RemovalMemory.OfLeasedRow(all.Bytes);
+        var tableSize = SizeOf(table);
+        var maxForTable =
+            (tableSize.Rows * RemovalMemory.OfLeasedRow(keyLength: 0)) + RemovalMemory.OfLeasedRow(tableSize.Bytes);
 
         // Skip the scan if a transaction would stay within the limit even if each of its operations needed that much.
         var maxPerOperation = max / Transaction.MaximumOperations;
-        if (IsEmpty(range) || bound <= maxPerOperation)
+        if (IsEmpty(range) || maxForTable <= maxPerOperation)
         {
             return 0;
         }
 
         return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, max);
     }
+
+    private static bool IsWholeTable(KeyRange range) => range is { Start.IsEmpty: true, End.IsEmpty: true };
 
     /// <summary>Counts a range by scanning it; null as soon as it turns out to be too large for that.</summary>
     private long? CountFew(string table, KeyRange range)

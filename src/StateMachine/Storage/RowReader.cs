@@ -3,12 +3,20 @@ using System.Text;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Reads rows, history and metadata from one <see cref="ReadView"/>. It owns one reference to the view, which
-/// <see cref="Dispose"/> releases.
+/// Reads rows, history and metadata from one <see cref="ReadView"/>, a snapshot of the store in RocksDB. It owns one
+/// reference to the view, which <see cref="Dispose"/> releases. Each read names a revision, from the view's floor (the
+/// oldest that is still readable) up to the view's own.
 /// </summary>
+/// <remarks>
+/// This part reads single rows and ranges. The other parts read sizes, the change log, stored outcomes, notes and the
+/// progress of subscriptions. <c>Metered</c> and <c>AddBytesRead</c> count bytes against the limits of the caller.
+/// </remarks>
 internal sealed partial class RowReader(ReadView view) : IRowReader
 {
+    // The open iterators, which Dispose closes if their callers have not.
     private List<IDisposable>? _iterators;
+
+    // Finds the old versions of single rows. It is created at the first need.
     private HistoryLookup? _history;
     private bool _disposed;
 
@@ -16,11 +24,15 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public long OldestRevision => view.Floor;
 
+    /// <summary>How many of RocksDB's deletion markers this thread's reads have skipped so far.</summary>
     public long SkippedTombstones => ScannedKeys.Tombstones;
 
+    /// <summary>Reads a row as it stood at a revision; null if there was none.</summary>
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         var row = Find(table, key, revision);
+
+        // Single rows of system tables are not charged, because most requests look some up.
         return row is null || SystemTables.IsSystem(table) ? row : Metered(row);
     }
 
@@ -35,8 +47,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
-        // Use the current version if it is old enough, and otherwise search the history. The rows of a cleared range
-        // are removed only later, so a version that is still stored may be deleted already.
+
+        // Use the current version if it is old enough, and otherwise search the history.
         var current = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))
         {
@@ -46,13 +58,14 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
                 current = record.Metadata;
                 if (record.Metadata.Revision <= revision)
                 {
+                    // A large range delete only marks its range as cleared, and leaves the rows stored for a while.
                     var wasCleared = view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0;
                     return wasCleared ? null : record.ToRow(key);
                 }
             }
         }
 
-        // No current version exists, and the history has only older states.
+        // At the view's own revision, a row without a current version does not exist.
         if (revision == view.Position.Revision)
         {
             return null;
@@ -207,6 +220,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return new RangeIterator(view, from, to, revision, descending);
     }
 
+    /// <summary>Throws unless the reader is open and its view has the revision.</summary>
     private void Check(long revision)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

@@ -1,8 +1,14 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Updates the count index on a background thread. The index lets a range be counted without reading its rows. It
-/// consists of runs: sorted lists of the keys that a span of revisions has added or removed.
+/// The class stores the replicated rows in RocksDB. This part updates the count index on a background thread. That
+/// index counts a range without reading its rows. It consists of runs: sorted lists of the keys that a span of
+/// revisions has added or removed.
+/// <para>
+/// <c>_generation</c> is the open database with its index (<c>Counts</c>); installing a snapshot from another node
+/// replaces it. <c>_view</c> is the newest read view, a reference-counted RocksDB snapshot, and is replaced under
+/// <c>_viewLock</c>.
+/// </para>
 /// </content>
 public sealed partial class RowStore
 {
@@ -29,13 +35,13 @@ public sealed partial class RowStore
                 return 0;
             }
 
-            // A generation is one open database. Installing a snapshot replaces it, which makes this work useless.
+            // The work is useless once a snapshot has replaced the generation.
             bool ShouldStop() =>
                 _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
             try
             {
-                // CatchUp returns whether it has written anything.
-                if (generation.Counts.CatchUp(view, minRevision, ShouldStop) && !ShouldStop())
+                var hasWritten = generation.Counts.CatchUp(view, minRevision, ShouldStop);
+                if (hasWritten && !ShouldStop())
                 {
                     // Publish a new view. Otherwise readers of an idle store would not see the new runs.
                     RenewView();
@@ -94,6 +100,7 @@ public sealed partial class RowStore
         } while (Interlocked.Add(ref _indexRequests, -seen) > 0);
     }
 
+    /// <summary>Stops the indexing thread for good, and waits until it has released its view.</summary>
     private void StopIndexing()
     {
         _isClosing = true;

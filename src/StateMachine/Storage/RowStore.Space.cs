@@ -1,13 +1,18 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Cleanup in three stages. A large range delete only marks its range as cleared, and settling later moves those rows
-/// into the history. Sweeping deletes the history below the floor, which is the oldest readable revision. Reclaiming
-/// has RocksDB rewrite its files to free disk space.
+/// The class stores the replicated rows in RocksDB. This part has the cleanup that the node runs in the background:
+/// <list type="number">
+/// <item>Settling. A large range delete only marks its range as cleared. Its rows move to the history later.</item>
+/// <item>Sweeping deletes the history below the floor, which is the oldest readable revision.</item>
+/// <item>Reclaiming has RocksDB rewrite its files, which frees the disk space of what was deleted.</item>
+/// </list>
 /// <para>
 /// A view is a RocksDB snapshot, and new readers share the newest one, <c>_view</c>. A rewrite keeps whatever an open
 /// view shows. <c>_generation</c> is the open database with its state, and is replaced when the node installs a
 /// snapshot from another node. <c>_filesLock</c> keeps that from happening while files are being created.
+/// <c>OnDatabase</c> runs a function while the current database can't close. <c>_applyLock</c> is held while an entry
+/// is applied, and <c>_indexing</c> while the index for counting rows is written.
 /// </para>
 /// </content>
 public sealed partial class RowStore
@@ -81,29 +86,29 @@ public sealed partial class RowStore
 
         // A sample of the keys that were deleted, from which dense ranges are found.
         var removed = generation.Changes.Removed;
-        return removed.HasNew
-            && OnDatabase(database =>
-            {
-                if (HasLongReader(database))
-                {
-                    return false;
-                }
+        return removed.HasNew && OnDatabase(database => TryRewriteDenseRange(database, removed, freeSpace));
+    }
 
-                // Find a range that is dense with deletion markers, and whose rewrite fits the free space; null if
-                // there is none.
-                var dense = removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace());
-                if (dense is not var (first, last))
-                {
-                    return false;
-                }
+    /// <summary>Rewrites a range that is dense with deletion markers, if one fits the free space.</summary>
+    private bool TryRewriteDenseRange(Database database, RemovedKeys removed, Func<long> freeSpace)
+    {
+        if (HasLongReader(database))
+        {
+            return false;
+        }
 
-                lock (_filesLock)
-                {
-                    database.Rewrite(Family.Rows, first, last);
-                }
+        var dense = removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace());
+        if (dense is not var (first, last))
+        {
+            return false;
+        }
 
-                return true;
-            });
+        lock (_filesLock)
+        {
+            database.Rewrite(Family.Rows, first, last);
+        }
+
+        return true;
     }
 
     /// <summary>The free bytes that a rewrite needs, because it deletes the old files last.</summary>
@@ -133,16 +138,9 @@ public sealed partial class RowStore
         {
             return OnDatabase(database =>
             {
-                // To free all that is possible, also drop the versions that the floor's own revision has replaced. Only
-                // the change feed shows them, as previous values. This copies nothing, so it needs no space.
                 if (all)
                 {
-                    while (
-                        TrySettle(keepsVersionsAtFloor: false, freeSpace: long.MaxValue, max: long.MaxValue, out _)
-                        && !stop.IsCancellationRequested
-                    ) { }
-
-                    new HistorySweep(database).RunAtFloor(StoreFormat.ReadFloor(database), stop);
+                    DropVersionsReplacedAtFloor(database, stop);
                 }
 
                 // A rewrite keeps whatever an open view shows, so renew the view. It also sees only flushed removals,
@@ -167,6 +165,21 @@ public sealed partial class RowStore
                 );
             });
         }
+    }
+
+    /// <summary>
+    /// Deletes the versions that the floor's own revision has replaced or cleared. Only the change feed shows them, as
+    /// previous values, so a low disk gives them up. This copies nothing, and so needs no free space.
+    /// </summary>
+    private void DropVersionsReplacedAtFloor(Database database, CancellationToken stop)
+    {
+        bool hasSettled;
+        do
+        {
+            hasSettled = TrySettle(keepsVersionsAtFloor: false, freeSpace: long.MaxValue, max: long.MaxValue, out _);
+        } while (hasSettled && !stop.IsCancellationRequested);
+
+        new HistorySweep(database).RunAtFloor(StoreFormat.ReadFloor(database), stop);
     }
 
     /// <summary>Moves some rows of the oldest cleared range into the history.</summary>

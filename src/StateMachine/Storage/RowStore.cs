@@ -34,7 +34,7 @@ public sealed partial class RowStore : IStateMachine
 
     // The failure that has made the store unusable; null while it works.
     private volatile StorageException? _broken;
-    private long _definitions;
+    private long _definitionsVersion;
     private long _accessIndex;
     private bool _disposed;
 
@@ -42,7 +42,7 @@ public sealed partial class RowStore : IStateMachine
     {
         _options = options;
         _generation = generation;
-        _definitions = generation.Application.LeaderlessChanges;
+        _definitionsVersion = generation.Application.LeaderlessChanges;
         _view = new ReadView(generation.Database, generation.Start, generation.Floor, generation.Cleared);
         // The count index, which counts a range without reading its rows, may be behind the rows.
         if (generation.Counts.End < generation.Start.Revision)
@@ -70,7 +70,7 @@ public sealed partial class RowStore : IStateMachine
     public ILeaseListener? LeaseListener { get; set; }
 
     /// <summary>Increases when a table without a leader is defined or dropped, or its layout changes.</summary>
-    public long DefinitionsVersion => Volatile.Read(ref _definitions);
+    public long DefinitionsVersion => Volatile.Read(ref _definitionsVersion);
 
     /// <summary>
     /// A log index after which no token, role or issuer has changed. What was cached at this index or a later one is
@@ -159,22 +159,18 @@ public sealed partial class RowStore : IStateMachine
     private Outcome[] ApplyLocked(long index, long term, ReadOnlyMemory<byte> entry)
     {
         var before = _view.Position;
+
+        // These counters rise when an entry changes the definition of a table without a leader, or a token.
         var leaderlessChangesBefore = _generation.Application.LeaderlessChanges;
         var tokenChangesBefore = _generation.Application.TokenChanges;
         try
         {
             var after = _generation.Application.Apply(before, index, term, entry.Span, out var outcomes);
             CommitAndPublish(after, tokenChangesBefore);
-            // The count index is extended in the background, once there are enough changes for a new run of it.
-            if (_generation.Changes.Unindexed >= _options.CountRunChanges)
-            {
-                _generation.Changes.Unindexed = 0;
-                RequestIndexing();
-            }
-
+            RequestIndexingIfDue();
             if (_generation.Application.LeaderlessChanges != leaderlessChangesBefore)
             {
-                Interlocked.Increment(ref _definitions);
+                Interlocked.Increment(ref _definitionsVersion);
                 DefinitionsChanged?.Invoke();
             }
 
@@ -193,6 +189,16 @@ public sealed partial class RowStore : IStateMachine
         }
     }
 
+    /// <summary>Has the count index extended in the background, once enough changes are not indexed.</summary>
+    private void RequestIndexingIfDue()
+    {
+        if (_generation.Changes.Unindexed >= _options.CountRunChanges)
+        {
+            _generation.Changes.Unindexed = 0;
+            RequestIndexing();
+        }
+    }
+
     /// <summary>Writes the applied entry to RocksDB, and replaces the view that new readers get.</summary>
     private void CommitAndPublish(in AppliedPosition after, long tokenChangesBefore)
     {
@@ -204,9 +210,9 @@ public sealed partial class RowStore : IStateMachine
 
             // A higher floor (the oldest readable revision) means that the entry drops history. So first hand the old
             // view to the listener that still needs it.
-            if (_generation.Floor > oldView.Floor && DroppingHistory is { } hold && oldView.TryEnter())
+            if (_generation.Floor > oldView.Floor && DroppingHistory is { } listener && oldView.TryEnter())
             {
-                hold(new RetainedView(oldView));
+                listener(new RetainedView(oldView));
             }
 
             _generation.Commit(after);
@@ -320,10 +326,10 @@ public sealed partial class RowStore : IStateMachine
             throw new InvariantException("a store is switched to a copy that is not behind it");
         }
 
-        Generation old;
+        Generation oldGeneration;
         lock (_applyLock)
         {
-            old = _generation;
+            oldGeneration = _generation;
             _generation = next;
         }
 
@@ -337,14 +343,14 @@ public sealed partial class RowStore : IStateMachine
             }
 
             // The old store's compactions are no longer useful.
-            old.Database.StopBackgroundWork();
+            oldGeneration.Database.StopBackgroundWork();
         }
 
         // Any definition or lease may differ in the new rows, so all listeners must read them again.
-        Interlocked.Increment(ref _definitions);
-        old.Database.Closed = onReleased;
+        Interlocked.Increment(ref _definitionsVersion);
+        oldGeneration.Database.Closed = onReleased;
         before.Leave();
-        old.Dispose();
+        oldGeneration.Dispose();
         RequestIndexing();
         LeaseListener?.Reset();
         DefinitionsChanged?.Invoke();

@@ -8,11 +8,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// RocksDB's SST file manager decides whether a rewrite starts. On a tight disk, writes then wait for its end, because
-/// they would use the space that it needs.
+/// they would use the space that it needs. The store attaches this limit to its options, calls <see cref="OnOpened"/>,
+/// and then reports the free space with <see cref="Set"/> from time to time.
 /// </remarks>
 internal sealed class SpaceLimit
 {
-    /// <summary>More bytes than any disk has. <see cref="Allow"/> explains its use.</summary>
+    /// <summary>More bytes than any disk has. <see cref="LimitRewritesTo"/> explains its use.</summary>
     private const ulong HugeOffset = 1UL << 50;
 
     /// <summary>
@@ -23,10 +24,15 @@ internal sealed class SpaceLimit
     /// <summary>Polling is needed because RocksDB does not signal the end of an automatic rewrite.</summary>
     private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(10);
 
+    // The handle of RocksDB's SST file manager.
     private readonly nint _manager;
     private readonly long _freeAtStart;
-    private readonly Lock _setting = new();
-    private readonly object _rewritten = new();
+    private readonly Lock _limitLock = new();
+
+    // Writers wait on this while a rewrite runs. Nothing signals it: they poll.
+    private readonly object _waitLock = new();
+
+    // Null until the store is open for writing.
     private RocksFolder? _rocks;
     private long _freeSpace = long.MaxValue;
     private bool _stallsWrites = true;
@@ -38,7 +44,7 @@ internal sealed class SpaceLimit
     private volatile bool _isTight;
 
     // Whether RunUnlimited is running.
-    private volatile bool _isReclaiming;
+    private volatile bool _isUnlimited;
 
     /// <summary>Creates the limit for a store that is about to be opened.</summary>
     /// <param name="folder">The store's folder.</param>
@@ -51,7 +57,7 @@ internal sealed class SpaceLimit
         if (IsSmallAtStart)
         {
             // RocksDB starts postponed rewrites as soon as it opens, before the available space has been set.
-            Allow(freeSpace: 0);
+            LimitRewritesTo(freeSpace: 0);
         }
     }
 
@@ -67,7 +73,7 @@ internal sealed class SpaceLimit
     /// <summary>Whether the disk had so little free space at the start that rewrites need a limit at once.</summary>
     private bool IsSmallAtStart => _freeAtStart < 2 * SpaceReclaim.MaxRewriteBytes;
 
-    private bool IsRewriting => _isReclaiming || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
+    private bool IsRewriting => _isUnlimited || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
 
     /// <summary>The free bytes of a folder's disk; the maximum value if unknown.</summary>
     public static long FreeIn(string folder)
@@ -90,26 +96,26 @@ internal sealed class SpaceLimit
         {
             // Until the first call of Set, rewrites get half of the free space, and the rest stays for writes.
             _freeSpace = _freeAtStart / 2;
-            Allow(_freeSpace);
-            StallWrites(stalls: false);
+            LimitRewritesTo(_freeSpace);
+            SetWriteStalls(stalls: false);
         }
     }
 
     /// <summary>Sets how much of the currently free space rewrites may use.</summary>
     public void Set(long freeSpace)
     {
-        lock (_setting)
+        lock (_limitLock)
         {
             var isTight = freeSpace < WorkingSpace;
             _freeSpace = freeSpace;
             _isTight = isTight;
             // While RunUnlimited runs, the limit stays lifted. It applies _freeSpace when it ends.
-            if (!_isReclaiming)
+            if (!_isUnlimited)
             {
-                Allow(freeSpace);
+                LimitRewritesTo(freeSpace);
 
                 // Let RocksDB stall writes only if the rewrites that would end the stall have enough space to run.
-                StallWrites(freeSpace >= Files || freeSpace >= SumOf("rocksdb.estimate-pending-compaction-bytes"));
+                SetWriteStalls(freeSpace >= Files || freeSpace >= SumOf("rocksdb.estimate-pending-compaction-bytes"));
             }
         }
     }
@@ -117,16 +123,21 @@ internal sealed class SpaceLimit
     /// <summary>Waits if writing these bytes could use the space that a running rewrite needs.</summary>
     public void BeforeWrite(long bytes)
     {
-        if (!_isTight || bytes == 0 || Interlocked.Add(ref _bytesSinceCheck, bytes) < MaxBytesDuringRewrite)
+        if (!_isTight || bytes == 0)
         {
             return;
         }
 
-        lock (_rewritten)
+        if (Interlocked.Add(ref _bytesSinceCheck, bytes) < MaxBytesDuringRewrite)
+        {
+            return;
+        }
+
+        lock (_waitLock)
         {
             while (_isTight && IsRewriting)
             {
-                Monitor.Wait(_rewritten, _poll);
+                Monitor.Wait(_waitLock, _poll);
             }
         }
 
@@ -140,9 +151,9 @@ internal sealed class SpaceLimit
     public T RunUnlimited<T>(Func<T> rewrite)
     {
         bool pausesAutoCompaction;
-        lock (_setting)
+        lock (_limitLock)
         {
-            _isReclaiming = true;
+            _isUnlimited = true;
             pausesAutoCompaction = _isTight;
             if (pausesAutoCompaction)
             {
@@ -150,7 +161,7 @@ internal sealed class SpaceLimit
                 _rocks!.SetOption("disable_auto_compactions", "true");
             }
 
-            Allow(long.MaxValue);
+            LimitRewritesTo(long.MaxValue);
         }
 
         try
@@ -159,15 +170,15 @@ internal sealed class SpaceLimit
         }
         finally
         {
-            lock (_setting)
+            lock (_limitLock)
             {
-                Allow(_freeSpace);
+                LimitRewritesTo(_freeSpace);
                 if (pausesAutoCompaction)
                 {
                     _rocks!.SetOption("disable_auto_compactions", "false");
                 }
 
-                _isReclaiming = false;
+                _isUnlimited = false;
             }
         }
     }
@@ -179,7 +190,7 @@ internal sealed class SpaceLimit
     /// Turns RocksDB's write stalls on or off. It stalls writes and flushes until level 0 is rewritten. While that
     /// rewrite is postponed, it would block forever the very writes that free space.
     /// </summary>
-    private void StallWrites(bool stalls)
+    private void SetWriteStalls(bool stalls)
     {
         if (stalls != _stallsWrites && _rocks is not null)
         {
@@ -208,7 +219,7 @@ internal sealed class SpaceLimit
     /// one, as if the disk had failed, if files + inputs exceeds the maximum. So a huge offset is added to both buffer
     /// and maximum: the first test then means that the inputs fit the available space, and the second never triggers.
     /// </remarks>
-    private void Allow(long freeSpace)
+    private void LimitRewritesTo(long freeSpace)
     {
         // files + inputs + (HugeOffset + left) <= files + HugeOffset + 2 * left holds exactly if inputs <= left.
         var left = (ulong)Math.Clamp(freeSpace, 0, (long)HugeOffset);

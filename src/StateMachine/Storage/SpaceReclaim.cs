@@ -55,36 +55,44 @@ internal static class SpaceReclaim
                 && IsWorthwhile(total, all: false)
         );
 
-    /// <summary>Rewrites families.</summary>
+    /// <summary>Rewrites the column families that have enough removals, as far as the free space allows.</summary>
     /// <param name="database">The store. Removals that are not yet flushed do not count.</param>
-    /// <param name="removed">RocksDB's sequence number at or after the last removal.</param>
+    /// <param name="lastRemovalSequence">RocksDB's sequence number at or after the last removal.</param>
     /// <param name="free">Returns the current free disk space.</param>
     /// <param name="all">Whether to rewrite every family with any removal, rather than only those with many.</param>
     /// <param name="stop">Cancelled to end between two families.</param>
     /// <returns>Whether all of it was done; otherwise it is worth another try later.</returns>
-    public static bool Run(Database database, ulong removed, Func<long> free, bool all, CancellationToken stop)
+    public static bool Run(
+        Database database,
+        ulong lastRemovalSequence,
+        Func<long> free,
+        bool all,
+        CancellationToken stop
+    )
     {
         var worthwhile = Array.FindAll(_families, family => IsWorthwhile(database.FilesOf(family), all));
         // RunUnlimited lifts RocksDB's own space limit, whose estimate is far too high when much was removed.
         return worthwhile.Length == 0
-            || database.Space.RunUnlimited(() => Rewrite(database, worthwhile, removed, free, stop));
+            || database.Space.RunUnlimited(() =>
+                RewriteSmallestFirst(database, worthwhile, lastRemovalSequence, free, stop)
+            );
     }
 
-    private static bool Rewrite(
+    /// <summary>Rewrites each family that fits the free space; false if any is left for later.</summary>
+    private static bool RewriteSmallestFirst(
         Database database,
         Family[] families,
-        ulong removed,
+        ulong lastRemovalSequence,
         Func<long> free,
         CancellationToken stop
     )
     {
         var isComplete = true;
-        foreach (
-            var (family, need) in families
-                .Select(family => (Family: family, Need: SpaceNeededFor(database, family, free(), stop)))
-                .OrderBy(static work => work.Need)
-                .ToList()
-        )
+        var smallestFirst = families
+            .Select(family => (Family: family, Need: SpaceNeededFor(database, family, free(), stop)))
+            .OrderBy(static work => work.Need)
+            .ToList();
+        foreach (var (family, need) in smallestFirst)
         {
             if (stop.IsCancellationRequested)
             {
@@ -98,7 +106,7 @@ internal static class SpaceReclaim
             var lacksSpaceForStep = inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family));
 
             // While a snapshot from before the removal is open, a rewrite would have to keep the removed rows.
-            if (lacksSpaceForStep || database.HasSnapshotBefore(removed))
+            if (lacksSpaceForStep || database.HasSnapshotBefore(lastRemovalSequence))
             {
                 isComplete = false;
                 continue;

@@ -31,7 +31,7 @@ internal static class StoreFormat
     public const byte Unfinished = byte.MaxValue;
 
     // The format of a new store, which has no cleared ranges and does not use the family Former.
-    private const byte WithoutClearings = 2;
+    private const byte OfNewStore = 2;
 
     /// <summary>The families that a store of format 1 does not have.</summary>
     public static readonly Family[] FamiliesSince2 = [Family.LeaseRows, Family.Keys];
@@ -42,9 +42,9 @@ internal static class StoreFormat
     /// <summary>Checks and upgrades the format of an existing store, or initializes an empty one.</summary>
     public static void CheckOrInitialize(Database database)
     {
-        if (Read(database) is { } format)
+        if (TryReadFormat(database) is { } format)
         {
-            Upgrade(database, format);
+            UpgradeFormat1(database, format);
             return;
         }
 
@@ -54,7 +54,7 @@ internal static class StoreFormat
         Span<byte> floor = stackalloc byte[MetaRecords.FloorLength];
         MetaRecords.WriteFloor(floor, 0);
         using var batch = new WriteBatch();
-        database.Put(batch, Family.Meta, MetaRecords.FormatKey, [WithoutClearings]);
+        database.Put(batch, Family.Meta, MetaRecords.FormatKey, [OfNewStore]);
         database.Put(batch, Family.Meta, MetaRecords.AppliedKey, position);
         database.Put(batch, Family.Meta, MetaRecords.FloorKey, floor);
         database.Write(batch);
@@ -63,7 +63,7 @@ internal static class StoreFormat
 
     /// <summary>Returns the store's format. Throws if it is missing or too new.</summary>
     public static byte Check(Database database) =>
-        Read(database)
+        TryReadFormat(database)
         ?? throw new StorageException(
             database.Folder,
             StorageFault.Corrupt,
@@ -71,7 +71,7 @@ internal static class StoreFormat
         );
 
     /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
-    public static void CheckAndUpgrade(Database database) => Upgrade(database, Check(database));
+    public static void CheckAndUpgrade(Database database) => UpgradeFormat1(database, Check(database));
 
     /// <summary>The format of a store that uses the given features.</summary>
     public static byte Of(bool usesFormer, bool hasProgress) =>
@@ -79,35 +79,35 @@ internal static class StoreFormat
         {
             (_, true) => WithProgress,
             (true, _) => WithFormer,
-            _ => WithoutClearings,
+            _ => OfNewStore,
         };
 
     /// <summary>Whether a store of a known format has had a subscription.</summary>
     public static bool HasProgress(Database database)
     {
         using var record = database.Get(Family.Meta, MetaRecords.FormatKey);
-        return Read(database.Folder, record.Bytes) >= WithProgress;
+        return ParseFormat(database.Folder, record.Bytes) >= WithProgress;
     }
 
     /// <summary>Whether a store of a known format keeps versions in <see cref="Family.Former"/>.</summary>
     public static bool UsesFormer(Database database)
     {
         using var record = database.Get(Family.Meta, MetaRecords.FormatKey);
-        return Read(database.Folder, record.Bytes) > WithoutClearings;
+        return ParseFormat(database.Folder, record.Bytes) > OfNewStore;
     }
 
     /// <summary>Reads the applied position of a store of a known format.</summary>
     public static AppliedPosition ReadPosition(Database database)
     {
         using var applied = database.Get(Family.Meta, MetaRecords.AppliedKey);
-        return Read(database, applied, MetaRecords.ReadPosition);
+        return ParseRecord(database, applied, MetaRecords.ReadPosition);
     }
 
     /// <summary>The oldest revision that a store of a known format can still read.</summary>
     public static long ReadFloor(Database database)
     {
         using var floor = database.Get(Family.Meta, MetaRecords.FloorKey);
-        return Read(database, floor, MetaRecords.ReadFloor);
+        return ParseRecord(database, floor, MetaRecords.ReadFloor);
     }
 
     /// <summary>
@@ -116,11 +116,11 @@ internal static class StoreFormat
     public static (long Count, long Bytes) ReadOutcomeTotals(Database database)
     {
         using var keys = database.Get(Family.Meta, MetaRecords.OutcomeTotalsKey);
-        return keys.Found ? Read(database, keys, MetaRecords.ReadOutcomeTotals) : default;
+        return keys.Found ? ParseRecord(database, keys, MetaRecords.ReadOutcomeTotals) : default;
     }
 
     /// <summary>Parses a metadata record, and reports a missing or malformed one as a corrupt store.</summary>
-    private static T Read<T>(Database database, in PinnedValue record, Func<ReadOnlySpan<byte>, T> read)
+    private static T ParseRecord<T>(Database database, in PinnedValue record, Func<ReadOnlySpan<byte>, T> read)
     {
         if (!record.Found)
         {
@@ -147,22 +147,25 @@ internal static class StoreFormat
             $"it lacks the column families {string.Join(", ", families.Order()).ToLowerInvariant()}"
         );
 
-    private static void Upgrade(Database database, byte format)
+    /// <summary>
+    /// Raises a store of format 1 to format 2. Opening it has already created the column families that it lacked.
+    /// </summary>
+    private static void UpgradeFormat1(Database database, byte format)
     {
-        if (format >= WithoutClearings)
+        if (format >= OfNewStore)
         {
             return;
         }
 
         Invariant.Holds(format == WithoutLeases, "every older format is upgraded");
         using var batch = new WriteBatch();
-        database.Put(batch, Family.Meta, MetaRecords.FormatKey, [WithoutClearings]);
+        database.Put(batch, Family.Meta, MetaRecords.FormatKey, [OfNewStore]);
         database.Write(batch);
         database.Flush();
     }
 
     /// <summary>Reads the format, and checks that the store has its families; null for an empty store.</summary>
-    private static byte? Read(Database database)
+    private static byte? TryReadFormat(Database database)
     {
         using var record = database.Get(Family.Meta, MetaRecords.FormatKey);
         if (!record.Found)
@@ -170,12 +173,14 @@ internal static class StoreFormat
             return null;
         }
 
-        var format = Read(database.Folder, record.Bytes);
-        var missing = database.MissingFamilies.Except(format == WithoutLeases ? FamiliesSince2 : []).ToList();
+        var format = ParseFormat(database.Folder, record.Bytes);
+        Family[] mayBeMissing = format == WithoutLeases ? FamiliesSince2 : [];
+        var missing = database.MissingFamilies.Except(mayBeMissing).ToList();
         return missing.Count > 0 ? throw MissingFamiliesError(database.Folder, missing) : format;
     }
 
-    private static byte Read(string folder, ReadOnlySpan<byte> format)
+    /// <summary>Returns the format number in its record. Throws unless this version can use such a store.</summary>
+    private static byte ParseFormat(string folder, ReadOnlySpan<byte> format)
     {
         if (format.Length != 1 || format[0] == 0)
         {

@@ -8,17 +8,21 @@ namespace RaftCluster.StateMachine.Storage;
 /// <see cref="MetaRecords.SizesRevisionKey"/> the revision up to which they are valid. A store without these records,
 /// or that an older version has written to since, is recounted when it is opened. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// For each log entry, the store calls <see cref="Change"/> for every changed row, and <see cref="Complete"/> before it
+/// writes the entry's batch. It calls <see cref="Accept"/> if that write succeeds, and <see cref="Clear"/> in any case.
+/// </remarks>
 internal sealed class TableSizes
 {
     private readonly EntryBatch _batch;
-    private readonly Dictionary<ReadOnlyMemory<byte>, Count> _counts = new(KeysByBytes.Instance);
-    private readonly Dictionary<ReadOnlyMemory<byte>, Count>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
-    private readonly List<Count> _changed = [];
+    private readonly Dictionary<ReadOnlyMemory<byte>, TrackedSize> _tables = new(KeysByBytes.Instance);
+    private readonly Dictionary<ReadOnlyMemory<byte>, TrackedSize>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
+    private readonly List<TrackedSize> _changed = [];
 
     private TableSizes(EntryBatch batch)
     {
         _batch = batch;
-        _bySpan = _counts.GetAlternateLookup<ReadOnlySpan<byte>>();
+        _bySpan = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
     }
 
     /// <summary>Loads the counts of a store, or recounts them.</summary>
@@ -42,24 +46,25 @@ internal sealed class TableSizes
     }
 
     /// <summary>A table's size, including the current entry's changes.</summary>
-    public TableSize Of(ReadOnlySpan<byte> table) => _bySpan.TryGetValue(table, out var count) ? count.Now : default;
+    public TableSize Of(ReadOnlySpan<byte> table) =>
+        _bySpan.TryGetValue(table, out var tracked) ? tracked.Now : default;
 
     /// <summary>Adjusts a table's size after a write or a delete.</summary>
     public void Change(ReadOnlySpan<byte> table, TableSize by)
     {
-        if (!_bySpan.TryGetValue(table, out var count))
+        if (!_bySpan.TryGetValue(table, out var tracked))
         {
-            count = new Count(table.ToArray());
-            _counts.Add(count.Table, count);
+            tracked = new TrackedSize(table.ToArray());
+            _tables.Add(tracked.Table, tracked);
         }
 
-        if (!count.IsChanged)
+        if (!tracked.IsChanged)
         {
-            count.IsChanged = true;
-            _changed.Add(count);
+            tracked.IsChanged = true;
+            _changed.Add(tracked);
         }
 
-        count.Now += by;
+        tracked.Now += by;
     }
 
     /// <summary>Adds what changed to the entry's batch.</summary>
@@ -72,24 +77,24 @@ internal sealed class TableSizes
         }
 
         Span<byte> record = stackalloc byte[MetaRecords.SizeLength];
-        foreach (var count in _changed)
+        foreach (var tracked in _changed)
         {
-            MetaRecords.WriteSize(record, count.Now);
-            _batch.Put(Family.Meta, count.Key, record);
+            MetaRecords.WriteSize(record, tracked.Now);
+            _batch.Put(Family.Meta, tracked.Key, record);
         }
 
-        Span<byte> marker = stackalloc byte[MetaRecords.SizesRevisionLength];
-        MetaRecords.WriteSizesRevision(marker, revision);
-        _batch.Put(Family.Meta, MetaRecords.SizesRevisionKey, marker);
+        Span<byte> validUpTo = stackalloc byte[MetaRecords.SizesRevisionLength];
+        MetaRecords.WriteSizesRevision(validUpTo, revision);
+        _batch.Put(Family.Meta, MetaRecords.SizesRevisionKey, validUpTo);
     }
 
     /// <summary>Confirms the entry's changes, after it was written.</summary>
     public void Accept()
     {
-        foreach (var count in _changed)
+        foreach (var tracked in _changed)
         {
-            count.Stored = count.Now;
-            count.IsChanged = false;
+            tracked.Stored = tracked.Now;
+            tracked.IsChanged = false;
         }
 
         _changed.Clear();
@@ -98,31 +103,38 @@ internal sealed class TableSizes
     /// <summary>Discards the entry's changes, if it was not written.</summary>
     public void Clear()
     {
-        foreach (var count in _changed)
+        foreach (var tracked in _changed)
         {
-            count.Now = count.Stored;
-            count.IsChanged = false;
+            tracked.Now = tracked.Stored;
+            tracked.IsChanged = false;
         }
 
         _changed.Clear();
     }
 
-    private void Load(Database database)
+    /// <summary>Opens a cursor over the stored size records, in their newest state.</summary>
+    private static Cursor OpenRecords(Database database)
     {
         var prefix = MetaRecords.SizePrefix;
         // The first key after all those with the prefix.
         byte[] end = [.. prefix[..^1], (byte)(prefix[^1] + 1)];
-        using var cursor = new Cursor(database, Family.Meta, snapshot: 0, prefix, end);
+        return new Cursor(database, Family.Meta, snapshot: 0, prefix, end);
+    }
+
+    private void Load(Database database)
+    {
+        using var cursor = OpenRecords(database);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
-            Add(cursor.Key[prefix.Length..], MetaRecords.ReadSize(cursor.Value));
+            Add(table: cursor.Key[MetaRecords.SizePrefix.Length..], MetaRecords.ReadSize(cursor.Value));
         }
     }
 
+    /// <summary>Scans all rows, and replaces the stored size records with the result.</summary>
     private void Recount(Database database, long revision, ClearedRanges cleared)
     {
         using var batch = new WriteBatch();
-        DropOld(database, batch);
+        DeleteOutdatedRecords(database, batch);
         // All rows, in their newest state (no snapshot).
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, [], [byte.MaxValue]);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
@@ -136,27 +148,27 @@ internal sealed class TableSizes
         }
 
         Span<byte> record = stackalloc byte[MetaRecords.SizeLength];
-        foreach (var count in _changed)
+        foreach (var tracked in _changed)
         {
-            MetaRecords.WriteSize(record, count.Now);
-            database.Put(batch, Family.Meta, count.Key, record);
+            MetaRecords.WriteSize(record, tracked.Now);
+            database.Put(batch, Family.Meta, tracked.Key, record);
         }
 
-        Span<byte> marker = stackalloc byte[MetaRecords.SizesRevisionLength];
-        MetaRecords.WriteSizesRevision(marker, revision);
-        database.Put(batch, Family.Meta, MetaRecords.SizesRevisionKey, marker);
+        Span<byte> validUpTo = stackalloc byte[MetaRecords.SizesRevisionLength];
+        MetaRecords.WriteSizesRevision(validUpTo, revision);
+        database.Put(batch, Family.Meta, MetaRecords.SizesRevisionKey, validUpTo);
         database.Write(batch);
         Accept();
     }
 
-    private static void DropOld(Database database, WriteBatch batch)
+    private static void DeleteOutdatedRecords(Database database, WriteBatch batch)
     {
         // This instance only loads the outdated records, so it needs no batch.
         var old = new TableSizes(batch: null!);
         old.Load(database);
-        foreach (var count in old._counts.Values)
+        foreach (var tracked in old._tables.Values)
         {
-            database.Delete(batch, Family.Meta, count.Key);
+            database.Delete(batch, Family.Meta, tracked.Key);
         }
     }
 
@@ -166,14 +178,14 @@ internal sealed class TableSizes
 
     private void Add(ReadOnlySpan<byte> table, TableSize size)
     {
-        var count = new Count(table.ToArray()) { Now = size, Stored = size };
-        _counts.Add(count.Table, count);
+        var tracked = new TrackedSize(table.ToArray()) { Now = size, Stored = size };
+        _tables.Add(tracked.Table, tracked);
     }
 
     /// <summary>
     /// One table's size: <c>Stored</c> as it is in the store, and <c>Now</c> with the current entry's changes.
     /// </summary>
-    private sealed class Count(byte[] table)
+    private sealed class TrackedSize(byte[] table)
     {
         public byte[] Table { get; } = table;
 

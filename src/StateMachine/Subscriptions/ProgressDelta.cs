@@ -4,9 +4,15 @@ using static RaftCluster.StateMachine.Subscriptions.SubscriptionProgress;
 namespace RaftCluster.StateMachine.Subscriptions;
 
 /// <summary>
-/// A delta lists the changes to a subscription's progress since the previous save. A snapshot is the first delta of a
-/// series, and lists all progress. docs/internals/formats/subscriptions.md specifies its bytes.
+/// The changes to a subscription's progress since the previous save, so that a save need not repeat all of it. The
+/// first delta of a series lists all progress, and is called its snapshot. docs/internals/formats/subscriptions.md
+/// specifies the bytes; the methods for varints, open events and parked lanes come from SubscriptionProgress.
 /// </summary>
+/// <remarks>
+/// The progress has the position that the subscription has read up to (<c>Reached</c>), and the unfinished events
+/// before it. Those are listed one by one (open), or as a lane and the position from which its events were skipped
+/// (parked). A parked lane is refilling while the leader reads its skipped events again.
+/// </remarks>
 /// <param name="Changed">The new progress, with only those open events and parked lanes that have changed.</param>
 public sealed record ProgressDelta(SubscriptionProgress Changed)
 {
@@ -44,9 +50,9 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
                 _ = open.Remove(position);
             }
 
-            foreach (var one in delta.Changed.Open)
+            foreach (var openEvent in delta.Changed.Open)
             {
-                open[one.Place] = one;
+                open[openEvent.Place] = openEvent;
             }
 
             foreach (var lane in delta.Unparked)
@@ -55,22 +61,24 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
                 _ = refilling.Remove(lane);
             }
 
-            foreach (var one in delta.Changed.Parked)
+            // A lane that this delta lists is refilling only if this delta says so.
+            foreach (var parkedLane in delta.Changed.Parked)
             {
-                parked[one.Lane] = one;
-                _ = refilling.Remove(one.Lane);
+                parked[parkedLane.Lane] = parkedLane;
+                _ = refilling.Remove(parkedLane.Lane);
             }
 
             refilling.UnionWith(delta.Refilling);
             last = delta;
         }
 
-        var all = last.Changed with
+        // Every delta has all other fields, so the last one supplies them. Dead letters sort after the other events.
+        var merged = last.Changed with
         {
-            Open = [.. open.Values.OrderBy(static one => one.IsDeadLetter).ThenBy(static one => one.Place)],
-            Parked = [.. parked.Values.OrderBy(static one => one.Lane)],
+            Open = [.. open.Values.OrderBy(static item => item.IsDeadLetter).ThenBy(static item => item.Place)],
+            Parked = [.. parked.Values.OrderBy(static item => item.Lane)],
         };
-        return new ProgressDelta(all) { Refilling = [.. refilling.Order()], RefilledUpTo = last.RefilledUpTo };
+        return new ProgressDelta(merged) { Refilling = [.. refilling.Order()], RefilledUpTo = last.RefilledUpTo };
     }
 
     /// <summary>Decodes a delta.</summary>
@@ -110,12 +118,18 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
     /// <summary>The progress that a snapshot stands for.</summary>
     public SubscriptionProgress ToProgress()
     {
+        // A refilling lane has skipped only the events that have not been read again yet.
         var refilling = Refilling.ToHashSet();
-        var lanes = Changed.Parked.Select(one =>
-            refilling.Contains(one.Lane) ? one with { From = EventPosition.Max(one.From, RefilledUpTo) } : one
+        var lanes = Changed.Parked.Select(parked =>
+            refilling.Contains(parked.Lane)
+                ? parked with
+                {
+                    From = EventPosition.Max(parked.From, RefilledUpTo),
+                }
+                : parked
         );
-        // A lane that is parked from "reached" on lacks nothing, because the next leader reads all of that again.
-        return Changed with { Parked = [.. lanes.Where(one => one.From < Changed.Reached)] };
+        // The next leader reads everything from Reached on anyway, so a lane need not stay parked for those events.
+        return Changed with { Parked = [.. lanes.Where(parked => parked.From < Changed.Reached)] };
     }
 
     /// <summary>Encodes the delta.</summary>

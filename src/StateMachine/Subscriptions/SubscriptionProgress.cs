@@ -95,23 +95,24 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         var reached = new EventPosition(reader.I64("revision"), reader.I64("position"));
         var rowsAt = reader.I64("revision of the rows");
 
-        // A new subscription's progress is encoded before the revision of its definition (record.Written) is known.
-        // Resolve that placeholder: it starts either with the rows as they are at that revision, or with the changes
-        // after it.
+        // A new subscription's progress is encoded before the revision of its definition is known, so it has
+        // placeholders. It starts either with the rows as they are at that revision, or with the changes after it.
         if (reached.Revision == ThisRevision)
         {
-            rowsAt = rowsAt == ThisRevision ? record.Written : 0;
-            reached = new EventPosition(rowsAt > 0 ? rowsAt : record.Written + 1, 0);
+            var definedAt = record.Written;
+            rowsAt = rowsAt == ThisRevision ? definedAt : 0;
+            reached = new EventPosition(rowsAt > 0 ? definedAt : definedAt + 1, Position: 0);
         }
 
+        var hasParked = format == FormatWithParked;
         return new SubscriptionProgress(cluster, reached)
         {
             RowsAt = rowsAt,
             LastClaim = reader.I64("last claim"),
             FailingSince = reader.I64("time of the first failure"),
             Pause = reader.Text(MaxReasonLength, "reason") is { Length: > 0 } reason ? reason : null,
-            LaneRule = format == Format ? 0 : (ulong)reader.I64("rule of the lanes"),
-            Parked = format == Format ? [] : ReadParked(ref reader),
+            LaneRule = hasParked ? (ulong)reader.I64("rule of the lanes") : 0,
+            Parked = hasParked ? ReadParked(ref reader) : [],
             Open = ReadOpen(ref reader),
         };
     }
@@ -122,11 +123,11 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         var writer = new ByteWriter();
         // Use the older format wherever it suffices, so that older nodes can read it.
         writer.U8(Parked.IsEmpty ? Format : FormatWithParked);
-        foreach (var number in (long[])[(long)Cluster, Reached.Revision, Reached.Position, RowsAt, LastClaim])
-        {
-            writer.I64(number);
-        }
-
+        writer.I64((long)Cluster);
+        writer.I64(Reached.Revision);
+        writer.I64(Reached.Position);
+        writer.I64(RowsAt);
+        writer.I64(LastClaim);
         writer.I64(FailingSince);
         writer.Text(Pause ?? "", MaxReasonLength, "a reason is a sentence");
         if (!Parked.IsEmpty)
@@ -138,6 +139,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         return writer.End();
     }
 
+    /// <summary>Writes the open events. They have no count, and so must come last in a record.</summary>
     internal void WriteOpen(ByteWriter writer)
     {
         // Each revision is written as the difference from the one before, and the dead letter flag as the lowest bit of
@@ -167,6 +169,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         }
     }
 
+    /// <summary>Reads the parked lanes. The caller has already read the <see cref="LaneRule"/> before them.</summary>
     internal static ImmutableArray<ParkedLane> ReadParked(ref SpanReader reader)
     {
         var lanes = ImmutableArray.CreateBuilder<ParkedLane>();

@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Evaluates conditions against rows.</summary>
+/// <summary>
+/// Evaluates the conditions of a transaction against rows. A condition tests one row, or with an <c>End</c> every row
+/// of a range. Its subject says what is compared: the row's value, or its metadata such as the revision.
+/// </summary>
 internal static class ConditionEvaluation
 {
     /// <summary>Whether all of some conditions are true.</summary>
@@ -26,40 +29,23 @@ internal static class ConditionEvaluation
         return true;
     }
 
+    /// <summary>Whether one condition is true. It reads the row or the range that the condition names.</summary>
     public static bool IsTrue(Condition condition, IRowLookup rows)
     {
-        // A range condition must hold for every row. An empty range is tested like an absent row.
         if (condition.End is { } end)
         {
-            var keys = new KeyRange(condition.Key, end);
-            var isAny = false;
-            foreach (var row in rows.Scan(condition.Table, keys, withValues: false))
-            {
-                isAny = true;
-                // The scan returns no values, so a condition on the value looks the row up again.
-                var holds = ReadsValue(condition)
-                    ? IsTrue(condition with { Key = row.Key, End = null }, rows)
-                    : IsTrueOf(condition, row);
-                if (!holds)
-                {
-                    return false;
-                }
-            }
-
-            return isAny || IsTrue(condition with { End = null }, rows);
+            return IsTrueOfRange(condition, new KeyRange(condition.Key, end), rows);
         }
 
-        switch (condition.Subject)
+        var table = condition.Table;
+        var key = condition.Key;
+        return condition.Subject switch
         {
-            case ConditionSubject.Value:
-                return HasValue(condition, rows.Find(condition.Table, condition.Key.Span));
-            case ConditionSubject.Amount:
-                return HasAmount(condition, rows.Find(condition.Table, condition.Key.Span));
-            case ConditionSubject.Column or ConditionSubject.ColumnOr:
-                return HasColumn(condition, rows.Find(condition.Table, condition.Key.Span));
-        }
-
-        return IsTrue(condition, rows.GetMetadata(condition.Table, condition.Key.Span));
+            ConditionSubject.Value => HasValue(condition, rows.Find(table, key.Span)),
+            ConditionSubject.Amount => HasAmount(condition, rows.Find(table, key.Span)),
+            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, rows.Find(table, key.Span)),
+            _ => IsTrueOfMetadata(condition, rows.GetMetadata(table, key.Span)),
+        };
     }
 
     /// <summary>Whether a condition is true of one row of its range.</summary>
@@ -69,9 +55,10 @@ internal static class ConditionEvaluation
             ConditionSubject.Value => HasValue(condition, row),
             ConditionSubject.Amount => HasAmount(condition, row),
             ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, row),
-            _ => IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
+            _ => IsTrueOfMetadata(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
         };
 
+    /// <summary>Whether a condition needs the row's value, and not only its metadata.</summary>
     public static bool ReadsValue(Condition condition) =>
         condition.Subject
             is ConditionSubject.Value
@@ -79,7 +66,28 @@ internal static class ConditionEvaluation
                 or ConditionSubject.Column
                 or ConditionSubject.ColumnOr;
 
-    private static bool IsTrue(Condition condition, RowMetadata metadata)
+    /// <summary>Whether a condition holds for every row of a range.</summary>
+    private static bool IsTrueOfRange(Condition condition, KeyRange keys, IRowLookup rows)
+    {
+        var hasRows = false;
+        foreach (var row in rows.Scan(condition.Table, keys, withValues: false))
+        {
+            hasRows = true;
+            // The scan returns no values, so a condition on the value looks the row up again.
+            var holds = ReadsValue(condition)
+                ? IsTrue(condition with { Key = row.Key, End = null }, rows)
+                : IsTrueOf(condition, row);
+            if (!holds)
+            {
+                return false;
+            }
+        }
+
+        // An empty range is tested like an absent row, for which its first key serves.
+        return hasRows || IsTrue(condition with { End = null }, rows);
+    }
+
+    private static bool IsTrueOfMetadata(Condition condition, RowMetadata metadata)
     {
         return condition.Subject switch
         {
@@ -88,7 +96,7 @@ internal static class ConditionEvaluation
             ConditionSubject.Created => Holds(metadata.Created, condition),
             ConditionSubject.Exists => Holds(metadata.Exists ? 1 : 0, condition),
             ConditionSubject.Lease => Holds(metadata.Lease, condition),
-            ConditionSubject.RevisionIn => IsIn(metadata, condition.Operand.Span)
+            ConditionSubject.RevisionIn => HasRevisionIn(metadata, condition.Operand.Span)
                 == (condition.Comparison == Comparison.Equal),
             _ => throw new InvariantException($"unknown subject {condition.Subject}"),
         };
@@ -98,7 +106,7 @@ internal static class ConditionEvaluation
         Comparisons.Holds(found.CompareTo(condition.Number), condition.Comparison);
 
     /// <summary>Whether the row exists, and its revision is in a list of little-endian 64-bit numbers.</summary>
-    private static bool IsIn(in RowMetadata metadata, ReadOnlySpan<byte> revisions)
+    private static bool HasRevisionIn(in RowMetadata metadata, ReadOnlySpan<byte> revisions)
     {
         for (; metadata.Exists && !revisions.IsEmpty; revisions = revisions[sizeof(long)..])
         {

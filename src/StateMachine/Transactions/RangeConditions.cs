@@ -65,6 +65,7 @@ internal sealed class RangeConditions
         Collect(otherwise, ref found);
     }
 
+    /// <summary>Adds the range conditions of a branch's nested transactions.</summary>
     private static void Collect(ImmutableArray<Operation> branch, ref List<Condition>? found)
     {
         foreach (var operation in branch)
@@ -82,8 +83,21 @@ internal sealed class RangeConditions
         return condition.Key.Span.SequenceCompareTo(key) <= 0 && (end.IsEmpty || key.SequenceCompareTo(end) < 0);
     }
 
+    /// <summary>The first keys and the ends of some conditions' ranges, in ascending order.</summary>
+    private static List<ReadOnlyMemory<byte>> SortedBoundsOf(IGrouping<string, Condition> conditions)
+    {
+        var bounds = conditions
+            .Select(static condition => condition.End!.Value)
+            .Where(static end => !end.IsEmpty)
+            .Concat(conditions.Select(static condition => condition.Key))
+            .ToList();
+        bounds.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+        return bounds;
+    }
+
     /// <summary>
-    /// Splits each table at the bounds of its conditions, so that the same conditions apply to all rows of a segment.
+    /// Evaluates all conditions. It splits each table at the bounds of its conditions, so that the same conditions
+    /// apply to all rows of a segment, and scans each segment once.
     /// </summary>
     /// <remarks>For example, the ranges a..m and f..z give the segments a..f, f..m, m..z, and one from z on.</remarks>
     private Dictionary<Condition, bool> DecideAll()
@@ -91,26 +105,22 @@ internal sealed class RangeConditions
         var holds = new Dictionary<Condition, bool>(ReferenceEqualityComparer.Instance);
         foreach (var table in _conditions.GroupBy(static condition => condition.Table, StringComparer.Ordinal))
         {
-            var bounds = table
-                .Select(static condition => condition.End!.Value)
-                .Where(static end => !end.IsEmpty)
-                .Concat(table.Select(static condition => condition.Key))
-                .ToList();
-            bounds.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
-            for (var at = 0; at < bounds.Count; at++)
+            var bounds = SortedBoundsOf(table);
+            for (var index = 0; index < bounds.Count; index++)
             {
-                var isLast = at == bounds.Count - 1;
-                var segment = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
-
-                // A bound that occurs twice gives an empty segment, which is skipped.
-                if (isLast || !segment.Start.Span.SequenceEqual(segment.End.Span))
+                // The last segment has no end. A bound that occurs twice gives an empty segment.
+                var isLast = index == bounds.Count - 1;
+                var segment = new KeyRange(bounds[index], isLast ? default : bounds[index + 1]);
+                if (!isLast && segment.Start.Span.SequenceEqual(segment.End.Span))
                 {
-                    // A condition that has failed in an earlier segment is decided.
-                    var undecided = table.Where(one =>
-                        Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, defaultValue: true)
-                    );
-                    Decide(table.Key, segment, [.. undecided], holds);
+                    continue;
                 }
+
+                // A condition that has failed in an earlier segment is decided.
+                var undecided = table.Where(condition =>
+                    Covers(condition, segment.Start.Span) && holds.GetValueOrDefault(condition, defaultValue: true)
+                );
+                Decide(table.Key, segment, [.. undecided], holds);
             }
         }
 
@@ -147,6 +157,7 @@ internal sealed class RangeConditions
             }
         }
 
+        // The remaining conditions have held for every row. A segment without rows says nothing about them.
         if (hasRows)
         {
             undecided.ForEach(condition => holds[condition] = true);

@@ -16,6 +16,9 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     /// <summary>How many rows a step counts at most.</summary>
     private const int RowsPerStep = 1000;
 
+    /// <summary>What <see cref="Steps"/> yields after a condition, instead of the index of an operation.</summary>
+    private const int ConditionStep = -1;
+
     private readonly ViewLookup _rows = new(view);
 
     /// <summary>The read budget. Its <c>TryScan</c> counts rows, and returns false once it is exceeded.</summary>
@@ -41,14 +44,10 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     public IEnumerable<int> Steps()
     {
         var revision = view.Position.Revision;
-        foreach (var fence in fences)
+        if (FindLostLock(revision) is { } fenced)
         {
-            var currentFence = CurrentFence(fence.Lock);
-            if (currentFence != fence.Number)
-            {
-                _outcome = new Outcome.Fenced(revision, fence.Lock, currentFence);
-                yield break;
-            }
+            _outcome = fenced;
+            yield break;
         }
 
         var succeeded = true;
@@ -60,7 +59,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
                 break;
             }
 
-            yield return -1;
+            yield return ConditionStep;
         }
 
         var branch = succeeded ? transaction.Then : transaction.Else;
@@ -86,6 +85,21 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         }
 
         _outcome = new Outcome.Transacted(revision, succeeded, results.MoveToImmutable());
+    }
+
+    /// <summary>The rejection for the first lock that the caller does not hold; null if it holds all.</summary>
+    private Outcome.Fenced? FindLostLock(long revision)
+    {
+        foreach (var fence in fences)
+        {
+            var currentFence = CurrentFence(fence.Lock);
+            if (currentFence != fence.Number)
+            {
+                return new Outcome.Fenced(revision, fence.Lock, currentFence);
+            }
+        }
+
+        return null;
     }
 
     /// <summary>The fence of a lock's current holder; 0 if nobody holds it.</summary>
@@ -117,16 +131,24 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private IEnumerable<OperationResult?> Count(Operation.Range range)
     {
         var rest = new KeyRange(range.Start, range.End);
+
+        // The count index gives the result in one step.
+        if (view.CountFromIndex(range.Table, rest, view.Position.Revision) is { } total)
+        {
+            _ = _allowance.TryScan(total);
+            yield return new OperationResult.Ranged([], total, More: false);
+            yield break;
+        }
+
+        // Without it, count the rows in batches. Each call narrows the rest to the keys that are not counted yet.
         var count = 0L;
-        // The count index gives the result in one step. Without it, count the rows in batches.
-        var all = view.CountFromIndex(range.Table, rest, view.Position.Revision);
         while (true)
         {
-            var step = all ?? view.Count(range.Table, ref rest, view.Position.Revision, RowsPerStep);
-            count += step;
-            // Stop if the budget is exceeded, the index has given the total, or a short batch shows the end of the
-            // range.
-            if (!_allowance.TryScan(step) || all is not null || step < RowsPerStep)
+            var counted = view.Count(range.Table, ref rest, view.Position.Revision, RowsPerStep);
+            count += counted;
+            var isWithinBudget = _allowance.TryScan(counted);
+            var isLastBatch = counted < RowsPerStep;
+            if (!isWithinBudget || isLastBatch)
             {
                 yield return new OperationResult.Ranged([], count, More: false);
                 yield break;
@@ -140,14 +162,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     {
         var found = ImmutableArray.CreateBuilder<Row>();
         var more = false;
-        foreach (
-            var row in view.Range(
-                range.Table,
-                new KeyRange(range.Start, range.End),
-                view.Position.Revision,
-                range.Descending
-            )
-        )
+        var keys = new KeyRange(range.Start, range.End);
+        foreach (var row in view.Range(range.Table, keys, view.Position.Revision, range.Descending))
         {
             var returned = range.KeysOnly ? row with { Value = default } : row;
             // A row beyond the limit shows that there are more.

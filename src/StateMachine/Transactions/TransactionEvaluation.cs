@@ -7,8 +7,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Evaluates a transaction of several operations against an overlay. If it succeeds, the caller writes the overlay's
-/// changes.
+/// Evaluates a transaction of several operations against an overlay, which buffers its changes on top of the stored
+/// rows. If it succeeds, the caller writes those changes.
 /// </summary>
 internal static class TransactionEvaluation
 {
@@ -37,10 +37,8 @@ internal static class TransactionEvaluation
         // The request was validated against these table definitions, so it fails if one has changed since.
         foreach (var requirement in transaction.Requires)
         {
-            if (
-                rows.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table)).Revision
-                != requirement.Revision
-            )
+            var definition = rows.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table));
+            if (definition.Revision != requirement.Revision)
             {
                 return new Outcome.Failed(revision, FailureKind.TableChanged, NoOperation, requirement.Table);
             }
@@ -56,29 +54,31 @@ internal static class TransactionEvaluation
         var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges));
         foreach (var operation in branch)
         {
-            if (context.TryRun(operation) is { } result)
+            if (context.TryRun(operation) is not { } result)
             {
-                results.Add(result);
-                continue;
+                return OutcomeOfFailure(rows, revision, operationIndex: results.Count, inElse: !succeeded);
             }
 
-            // The operation has failed, and left the reason in the overlay. Its index is the number of results so far.
-            return rows.Failure switch
-            {
-                OperationFailure.Impossible why => new Outcome.Failed(
-                    revision,
-                    why.Kind,
-                    results.Count,
-                    why.Detail,
-                    InElse: !succeeded
-                ),
-                OperationFailure.Guarded by => Fenced(rows, revision, by.Lock),
-                _ => throw new InvariantException("an operation that did nothing says why"),
-            };
+            results.Add(result);
         }
 
         return new Outcome.Transacted(revision, succeeded, results.MoveToImmutable());
     }
+
+    /// <summary>The outcome after an operation has failed, and has left the reason in the overlay.</summary>
+    private static Outcome OutcomeOfFailure(Overlay rows, long revision, int operationIndex, bool inElse) =>
+        rows.Failure switch
+        {
+            OperationFailure.Impossible why => new Outcome.Failed(
+                revision,
+                why.Kind,
+                operationIndex,
+                why.Detail,
+                inElse
+            ),
+            OperationFailure.Guarded guarded => Fenced(rows, revision, guarded.Lock),
+            _ => throw new InvariantException("an operation that did nothing says why"),
+        };
 
     /// <summary>The rejection of a write that lacks a lock.</summary>
     public static Outcome.Fenced Fenced(Overlay rows, long revision, string name) =>

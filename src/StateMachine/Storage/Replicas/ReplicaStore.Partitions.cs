@@ -3,17 +3,23 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.StateMachine.Storage.Replicas;
 
 /// <content>
-/// Reading and removing the partitions of placed tables. A storage key is a partition id followed by the row's key, so
-/// the store is ordered by partition first. Listing a table in key order therefore merges its partitions.
+/// The class stores this node's replica of the tables without a leader, in RocksDB (<c>_rocks</c>), which stays open
+/// between <c>Enter</c> and <c>Leave</c>. <c>Rows</c> and <c>Meta</c> are its column families, and <c>_batch</c>
+/// collects the changes of the entry that is being applied.
+/// <para>
+/// This part reads and removes the partitions of placed tables. A storage key is a partition id followed by the row's
+/// key, so listing a table in key order must merge its partitions. If partition 1 has the keys a and d, and partition
+/// 2 has b and c, the listing reads from 1, 2, 2 and 1. A gap is a range of storage keys that is known to be empty.
+/// </para>
 /// </content>
 public sealed partial class ReplicaStore
 {
     private static readonly Comparer<byte[]> _ascending = Comparer<byte[]>.Create(
-        static (one, other) => CompareKeys(one, other)
+        static (left, right) => CompareKeys(left, right)
     );
 
     private static readonly Comparer<byte[]> _descending = Comparer<byte[]>.Create(
-        static (one, other) => CompareKeys(other, one)
+        static (left, right) => CompareKeys(right, left)
     );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
@@ -40,9 +46,9 @@ public sealed partial class ReplicaStore
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
             var merge = new PartitionMerge(iterator, [.. ranges], descending, gaps);
             merge.QueueFirstHeads();
-            var read = merge.Read(max, maxBytes);
+            var records = merge.Read(max, maxBytes);
             merge.RecordGapsBeforeUnreadHeads();
-            return read;
+            return records;
         }
         finally
         {
@@ -51,8 +57,8 @@ public sealed partial class ReplicaStore
     }
 
     /// <summary>Compares two storage keys by their row keys, ignoring their partitions.</summary>
-    private static int CompareKeys(byte[] one, byte[] other) =>
-        one.AsSpan(StorageKeys.PrefixLength).SequenceCompareTo(other.AsSpan(StorageKeys.PrefixLength));
+    private static int CompareKeys(byte[] left, byte[] right) =>
+        left.AsSpan(StorageKeys.PrefixLength).SequenceCompareTo(right.AsSpan(StorageKeys.PrefixLength));
 
     /// <summary>Removes the rows and the metadata of all partitions that a dropped table may have had.</summary>
     private void DropPartitions(long table)
@@ -86,9 +92,9 @@ public sealed partial class ReplicaStore
         IKeyGaps gaps
     )
     {
-        // Each partition is queued by the storage key of its head. With IsBound, no seek has found the head yet, and
+        // Each partition is queued by the storage key of its head. With NeedsSeek, no seek has found the head yet, and
         // the key is only the earliest that the head can have. The seek is saved if the read ends before that key.
-        private readonly PriorityQueue<(int Partition, bool IsBound), byte[]> _heads = new(
+        private readonly PriorityQueue<(int Partition, bool NeedsSeek), byte[]> _heads = new(
             descending ? _descending : _ascending
         );
 
@@ -101,23 +107,28 @@ public sealed partial class ReplicaStore
             {
                 if (gaps.Narrow(unread[partition].From, unread[partition].To, descending) is not { } afterGap)
                 {
+                    // No gap is known at the start of the range, so only a seek can find the head.
                     QueueHead(partition, Seek(partition));
+                    continue;
                 }
-                else if (afterGap.From.AsSpan().SequenceCompareTo(afterGap.To) < 0)
+
+                // The head is behind the gap. If the gap covers the whole range, there is none.
+                var hasKeysAfterGap = afterGap.From.AsSpan().SequenceCompareTo(afterGap.To) < 0;
+                if (hasKeysAfterGap)
                 {
-                    // The range starts with a known gap that does not cover all of it. The gap's end is the bound.
                     unread[partition] = afterGap;
-                    _heads.Enqueue((partition, IsBound: true), descending ? afterGap.To : afterGap.From);
+                    _heads.Enqueue((partition, NeedsSeek: true), descending ? afterGap.To : afterGap.From);
                 }
             }
         }
 
+        /// <summary>Takes heads from the queue until it is empty, or a limit is reached.</summary>
         public List<StoredReplicaRow> Read(int max, long maxBytes)
         {
-            var read = new List<StoredReplicaRow>();
-            while (read.Count < max && maxBytes > 0 && _heads.TryDequeue(out var head, out var storageKey))
+            var records = new List<StoredReplicaRow>();
+            while (records.Count < max && maxBytes > 0 && _heads.TryDequeue(out var head, out var storageKey))
             {
-                if (head.IsBound)
+                if (head.NeedsSeek)
                 {
                     // The real head may come after those of other partitions, so it goes through the queue again.
                     QueueHead(head.Partition, Seek(head.Partition));
@@ -125,19 +136,19 @@ public sealed partial class ReplicaStore
                 }
 
                 var record = TakeHead(head.Partition, storageKey);
-                read.Add(new StoredReplicaRow(storageKey, record));
+                records.Add(new StoredReplicaRow(storageKey, record));
                 maxBytes -= storageKey.Length + record.Length;
             }
 
-            return read;
+            return records;
         }
 
         /// <summary>Saves the next read from seeking again the heads that this one found and did not return.</summary>
         public void RecordGapsBeforeUnreadHeads()
         {
-            foreach (var ((partition, isBound), storageKey) in _heads.UnorderedItems)
+            foreach (var ((partition, needsSeek), storageKey) in _heads.UnorderedItems)
             {
-                if (!isBound)
+                if (!needsSeek)
                 {
                     var (from, to) = unread[partition];
                     gaps.Add(descending ? KeyAfter(storageKey) : from, descending ? to : storageKey);
@@ -177,7 +188,7 @@ public sealed partial class ReplicaStore
         {
             if (hasRecord)
             {
-                _heads.Enqueue((partition, IsBound: false), iterator.Key.ToArray());
+                _heads.Enqueue((partition, NeedsSeek: false), iterator.Key.ToArray());
             }
             else
             {

@@ -2,7 +2,12 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage.Replicas;
 
-/// <content>Measuring, limiting and reclaiming the store's disk space.</content>
+/// <content>
+/// The class stores this node's replica of the tables without a leader, in the column family <c>Rows</c> of a RocksDB
+/// database (<c>_rocks</c>). This part measures, limits and reclaims its disk space. RocksDB frees the space of
+/// replaced and removed records only when it rewrites their files, which needs free space itself. <c>_space</c> makes
+/// RocksDB postpone the rewrites that would not fit.
+/// </content>
 public sealed unsafe partial class ReplicaStore
 {
     /// <summary>
@@ -60,19 +65,16 @@ public sealed unsafe partial class ReplicaStore
         WhileOpen(() =>
         {
             var files = Files();
-            var raw = files.KeyBytes + files.ValueBytes;
+            var rawBytes = files.KeyBytes + files.ValueBytes;
             // Rewrite only if that frees more than an eighth of the data, or a 64th on a low disk.
-            var max = raw - (raw / (isLow ? 64 : 8));
-            var (live, rows) = MeasureLiveData(max, stop);
-            if (live >= max)
+            var maxLiveBytes = rawBytes - (rawBytes / (isLow ? 64 : 8));
+            var (liveBytes, liveRows) = MeasureLiveData(maxLiveBytes, stop);
+            if (liveBytes >= maxLiveBytes)
             {
                 return true;
             }
 
-            // A rewrite writes its new files before it deletes the old ones. They hold the live rows and the deletion
-            // markers, but are no larger than the old files, or than one step of a long rewrite.
-            var need = live + (rows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
-            if (free() < Math.Min(need, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin)
+            if (free() < SpaceForRewrite(files, liveBytes, liveRows))
             {
                 return false;
             }
@@ -80,6 +82,15 @@ public sealed unsafe partial class ReplicaStore
             Rewrite(isLow, stop);
             return true;
         });
+
+    /// <summary>The free space that a rewrite needs, because it deletes the old files last.</summary>
+    private static long SpaceForRewrite(in FamilyFiles files, long liveBytes, long liveRows)
+    {
+        // The new files hold the live rows, each with RocksDB's overhead, and the deletion markers. But they are no
+        // larger than the old files, or than one step of a long rewrite.
+        var newBytes = liveBytes + (liveRows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
+        return Math.Min(newBytes, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin;
+    }
 
     private long MemtableBytes() => (long)_rocks.Number("rocksdb.cur-size-all-mem-tables", _rocks.Families[Rows]);
 
@@ -97,13 +108,16 @@ public sealed unsafe partial class ReplicaStore
         for (var isValid = iterator.Start(atEnd: false); isValid && bytes < max; isValid = iterator.Move(back: false))
         {
             stop.ThrowIfCancellationRequested();
-            bytes = bytes + iterator.Key.Length + KeySuffix + iterator.Value.Length;
-            rows = rows + 1;
+            bytes += iterator.Key.Length + KeySuffix + iterator.Value.Length;
+            rows++;
         }
 
         return (bytes, rows);
     }
 
+    /// <summary>
+    /// Rewrites all files of the rows. The limit on space is lifted meanwhile, because the caller has checked it.
+    /// </summary>
     private void Rewrite(bool isLow, CancellationToken stop)
     {
         using var ending = stop.Register(() => RocksApi.rocksdb_disable_manual_compaction(_rocks.Handle));

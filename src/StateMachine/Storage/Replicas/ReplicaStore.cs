@@ -9,6 +9,9 @@ namespace RaftCluster.StateMachine.Storage.Replicas;
 /// log is off: after a crash the store is at the end of some entry, no earlier than <see cref="Persisted"/>, and the
 /// replica's own log has the rest. Thread-safe, except that only one thread may call <see cref="Apply"/>.
 /// </summary>
+/// <remarks>
+/// The other parts of this class are Partitions (listing and dropping placed tables) and Space (freeing disk space).
+/// </remarks>
 public sealed unsafe partial class ReplicaStore : IDisposable
 {
     // The indexes of the column families.
@@ -27,10 +30,14 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     private readonly RocksFolder _rocks;
     private readonly SpaceLimit _space;
     private readonly WriteBatch _batch = new();
+
+    // The handles of RocksDB's option objects.
     private readonly nint _writeWithoutWal;
     private readonly nint _flushAndWait;
     private readonly nint _readLatest;
     private readonly nint _readPersisted;
+
+    // The reference count: one for the owner, and one for each running call.
     private UserCount _users = new();
     private bool _disposed;
 
@@ -98,7 +105,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         Enter();
         try
         {
-            ReplicaEntry.Read(entry, Add);
+            ReplicaEntry.Read(entry, AddToBatch);
             Span<byte> applied = stackalloc byte[8];
             BinaryPrimitives.WriteInt64LittleEndian(applied, index);
             _batch.Put(_rocks.Families[Meta], _appliedKey, applied);
@@ -155,13 +162,12 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         try
         {
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from, to);
-            for (
-                var isValid = iterator.Start(descending);
-                isValid;
-                isValid = ++rows < max && bytes < maxBytes && iterator.Move(descending)
-            )
+            var isValid = iterator.Start(descending);
+            while (isValid)
             {
                 bytes += iterator.Key.Length + iterator.Value.Length;
+                rows++;
+                isValid = rows < max && bytes < maxBytes && iterator.Move(descending);
             }
         }
         finally
@@ -251,7 +257,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     }
 
     /// <summary>Adds one change of an entry to the write batch.</summary>
-    private void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void AddToBatch(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         switch (kind)
         {
@@ -262,16 +268,27 @@ public sealed unsafe partial class ReplicaStore : IDisposable
                 _batch.Delete(_rocks.Families[Rows], key);
                 break;
             case ReplicaChangeKind.DropTable:
-                var end = StorageKeys.Of(StorageKeys.TableOf(key) + 1, []);
-                DeleteFiles(key, end);
-                _batch.DeleteRange(_rocks.Families[Rows], key, end);
-                DropPartitions(StorageKeys.TableOf(key));
+                DropTable(key);
                 break;
             default:
                 // The remaining kind is metadata of the replica itself.
                 _batch.Put(_rocks.Families[Meta], key, value);
                 break;
         }
+    }
+
+    /// <summary>Removes all rows of a table, given the prefix of its storage keys.</summary>
+    private void DropTable(ReadOnlySpan<byte> prefix)
+    {
+        var table = StorageKeys.TableOf(prefix);
+        var end = StorageKeys.Of(table + 1, []);
+
+        // Deleting whole files frees their space at once. The range delete covers the rows in all other files.
+        DeleteFiles(prefix, end);
+        _batch.DeleteRange(_rocks.Families[Rows], prefix, end);
+
+        // A placed table stores its rows under the ids of its partitions instead.
+        DropPartitions(table);
     }
 
     private static ReplicaStore OpenFolder(string folder, RowStoreOptions options)
@@ -343,6 +360,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         }
     }
 
+    /// <summary>Looks a value up without copying it out of RocksDB's memory. The caller must dispose it.</summary>
     private PinnedValue Pin(int family, ReadOnlySpan<byte> key, nint options)
     {
         nint slice;
