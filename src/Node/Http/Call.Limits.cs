@@ -4,15 +4,23 @@ using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http;
 
-/// <content>What a request costs its caller, in any protocol.</content>
+/// <content>
+/// A call is one HTTP request and its response. This part counts it against its caller's limits on requests, written
+/// bytes and read bytes, which the caller's account tracks. <c>EnterAccount</c> admits the request, the <c>Charge</c>
+/// methods count its bytes, and <c>LeaveAccount</c> ends it. Only the node that the client has reached keeps count: a
+/// node that serves a forwarded request reports the cost back in a header.
+/// </content>
 internal sealed partial class Call
 {
+    // Null if the request needs no token, was forwarded by a node, or has ended.
     private CallerAccount? _account;
     private RequestKind _kind;
     private bool _isBodyCharged;
 
-    // Whether the response reports the rows to the node or site that forwarded the request, and that charges them.
+    // Whether another node or site has forwarded the request, and needs its cost in the response.
     private bool _reportsCost;
+
+    // The bytes of the rows that the request has read and rewritten, and of the response that were counted so far.
     private long _readBytes;
     private long _rewrittenBytes;
     private long _sentBytes;
@@ -20,7 +28,10 @@ internal sealed partial class Call
     /// <inheritdoc/>
     public override CallerAccount? Account => _account;
 
-    /// <summary>What <see cref="Route.Readmit"/> found. It is kept, because a body may be read several times.</summary>
+    /// <summary>
+    /// The error if the caller lost its rights while the body arrived (<see cref="Route.Readmit"/>). It is kept,
+    /// because a body may be read several times.
+    /// </summary>
     public Problem? RejectionAfterBody { get; set; }
 
     /// <summary>Whether another node has forwarded it. Any client can send the header, so this needs proof.</summary>
@@ -59,6 +70,7 @@ internal sealed partial class Call
     /// <summary>Charges the body once, although it may be read several times.</summary>
     public void ChargeBody(long length)
     {
+        // A transaction's body counts only if it writes, which AdmitTransaction decides after it is parsed.
         if (!_isBodyCharged && _kind != RequestKind.Transaction)
         {
             _isBodyCharged = true;
@@ -70,8 +82,9 @@ internal sealed partial class Call
     /// <remarks>A request pays for the rows that it reads or for its response, whichever is longer.</remarks>
     public override void ChargeRows(long read, long rewritten)
     {
-        var total = Interlocked.Add(ref _readBytes, read);
-        _account?.Charge(Limit.ReadBytes, Math.Min(read, total - _sentBytes));
+        var totalRead = Interlocked.Add(ref _readBytes, read);
+        var excessOverResponse = totalRead - _sentBytes;
+        _account?.Charge(Limit.ReadBytes, Math.Min(read, excessOverResponse));
         if (rewritten > 0)
         {
             _ = Interlocked.Add(ref _rewrittenBytes, rewritten);
@@ -83,7 +96,8 @@ internal sealed partial class Call
     public void ChargeResponse(long length)
     {
         _sentBytes += length;
-        _account?.Charge(Limit.ReadBytes, Math.Min(length, _sentBytes - _readBytes));
+        var excessOverRows = _sentBytes - _readBytes;
+        _account?.Charge(Limit.ReadBytes, Math.Min(length, excessOverRows));
     }
 
     /// <summary>Charges what another node or site reports in <see cref="HeaderNames.Cost"/>.</summary>
@@ -97,7 +111,8 @@ internal sealed partial class Call
     }
 
     /// <summary>
-    /// Rejects a request that returns rows, if its JWT has expired while its body arrived. Writes may finish then.
+    /// Rejects a request that returns rows, if its JWT has expired while its body arrived. A plain write may still
+    /// finish, and skips this check. Only a JWT has an <c>Issuer</c>.
     /// </summary>
     public Problem? RejectIfExpired() =>
         Caller is { Issuer: not null } && !IsForwardedByNode && api.Consensus.Clock.GetUtcNow() >= Caller.Expires
@@ -112,9 +127,9 @@ internal sealed partial class Call
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? AdmitTransaction(TransactionInput input, int length) =>
         _account?.AdmitTransaction(
-            Math.Max(input.OperationCount, input.If.Length),
-            _isBodyCharged || input.OnlyReads ? 0 : length,
-            input.HasReads || !input.If.IsEmpty
+            operations: Math.Max(input.OperationCount, input.If.Length),
+            writeBytes: _isBodyCharged || input.OnlyReads ? 0 : length,
+            reads: input.HasReads || !input.If.IsEmpty
         );
 
     /// <summary>
@@ -128,7 +143,9 @@ internal sealed partial class Call
             return;
         }
 
-        var isRead = _kind == RequestKind.Read || (_kind == RequestKind.Transaction && ForwardedTo is not null);
+        // A transaction that another node has served counts like a read. Only calls of the HTTP API have a route.
+        var isForwardedTransaction = _kind == RequestKind.Transaction && ForwardedTo is not null;
+        var isRead = _kind == RequestKind.Read || isForwardedTransaction;
         if (isRead && Route is not null && Response.StatusCode == StatusCodes.Status200OK)
         {
             ChargeResponse(Response.ContentLength ?? 0);

@@ -3,10 +3,14 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http;
 
-/// <content>The memory of a response that its client has not read yet.</content>
+/// <content>
+/// A call is one HTTP request and its response. This part reserves memory in the node's budget for a response that its
+/// client has not read yet. The reservation counts against the caller's share (<c>BudgetOwner</c>), and is released
+/// when the request ends.
+/// </content>
 internal sealed partial class Call
 {
-    private Reservation? _response;
+    private Reservation? _responseMemory;
 
     /// <summary>The response length that it has reserved in the memory budget for responses.</summary>
     public long ReservedResponseBytes { get; private set; }
@@ -17,9 +21,10 @@ internal sealed partial class Call
     /// </returns>
     public Problem? ReserveResponseOrReject(long length)
     {
-        // A short response is covered by the fixed charge for each request (UnchargedBytes). A response to HEAD has no
-        // body, and a request that is rejected already needs no second error.
-        if (length <= Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes) || IsHead || Rejection is not null)
+        // The fixed charge for each request (UnchargedBytes) covers a short response.
+        var isCovered = length <= Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes);
+        // A response to HEAD has no body, and a request that is rejected already needs no second error.
+        if (isCovered || IsHead || Rejection is not null)
         {
             return null;
         }
@@ -62,13 +67,13 @@ internal sealed partial class Call
     {
         if (length > Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes))
         {
-            if (_response is null)
+            if (_responseMemory is null)
             {
-                _response = api.Budgets.Responses.Open(BudgetOwner);
-                http.Response.RegisterForDispose(_response);
+                _responseMemory = api.Budgets.Responses.Open(BudgetOwner);
+                http.Response.RegisterForDispose(_responseMemory);
             }
 
-            _response.Resize(CostOf(length));
+            _responseMemory.Resize(CostOf(length));
             ReservedResponseBytes = length;
         }
     }

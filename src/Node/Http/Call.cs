@@ -1,13 +1,7 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Telemetry;
-using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Routing;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.StateMachine;
 
@@ -18,6 +12,10 @@ namespace RaftCluster.Node.Http;
 /// query parameters, and the methods that write the response or an error. It is also the <see cref="RequestContext"/>
 /// that the protocol-independent handlers use.
 /// </summary>
+/// <remarks>
+/// This part describes the request. The part <c>Responses</c> writes responses, <c>Memory</c> reserves their memory,
+/// and <c>Limits</c> counts the request against its caller's limits.
+/// </remarks>
 internal sealed partial class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
     /// <summary>Null until the options are read.</summary>
@@ -115,14 +113,10 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     {
         if (Etcd is ({ AccessesRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
-            api.Diagnosis.Load.Add(
-                method.IsWrite,
-                elapsed,
-                // gRPC responds with HTTP 200 even on a failure, so its own status tells whether the node failed.
-                code is StatusCode.Unavailable or StatusCode.Unknown
-                    ? StatusCodes.Status503ServiceUnavailable
-                    : Response.StatusCode
-            );
+            // gRPC responds with HTTP 200 even on a failure, so its own status tells whether the node failed.
+            var hasFailed = code is StatusCode.Unavailable or StatusCode.Unknown;
+            var status = hasFailed ? StatusCodes.Status503ServiceUnavailable : Response.StatusCode;
+            api.Diagnosis.Load.Add(method.IsWrite, elapsed, status);
         }
 
         if (IsRowRequest && _options is { IsForwarded: false })
@@ -149,14 +143,15 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     /// <summary>Computes the hash that tells this request from another one with the same idempotency key.</summary>
     /// <remarks>
-    /// A site that forwards a changed request to its rows' home sends the original's hash. That is trusted only from a
-    /// site, an administrator, or where no tokens are required. A client could otherwise get the stored outcome of a
-    /// request that it may not make, by sending one that it may.
+    /// Another site may rewrite a request before it forwards it to the home of its rows, so it sends the original's
+    /// hash along. That hash is trusted only from a site, an administrator, or where no tokens are required. Otherwise
+    /// a client could send another request's hash, and get the stored outcome of a request that it may not make.
     /// </remarks>
-    public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
-        Options.From?.Hash is { } hash && Caller is null or { Right: Right.Admin } or { IsSite: true }
-            ? hash
-            : RequestHash.Of(this, body);
+    public override Hash128 HashOf(ReadOnlySpan<byte> body)
+    {
+        var isTrusted = Caller is null or { Right: Right.Admin } or { IsSite: true };
+        return Options.From?.Hash is { } originalHash && isTrusted ? originalHash : RequestHash.Of(this, body);
+    }
 
     /// <summary>Whether the options were read. They are not if they or the path were rejected.</summary>
     public bool HasOptions => _options is not null;
@@ -200,222 +195,6 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// The query parameters that are not options, when the request has an idempotency key. They are part of its hash.
     /// </summary>
     public (string Name, string Value)[] HashedParameters { get; private set; } = [];
-
-    /// <summary>The error with which this node rejected the request; null if it did not.</summary>
-    public Problem? Rejection { get; private set; }
-
-    /// <summary>Sets the headers that every response carries.</summary>
-    public void SetHeaders(int status, long revision)
-    {
-        Response.StatusCode = status;
-        api.Headers.Set(Response.Headers, revision, _options?.Session ?? SentToken(), IsFresh);
-        SetCostHeader();
-        if (IsReplayed)
-        {
-            Response.Headers[HeaderNames.Replayed] = "true";
-        }
-    }
-
-    /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
-    private SessionToken SentToken() =>
-        SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
-        && api.SessionHistory.Check(token) is null
-            ? token
-            : default;
-
-    /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
-    public override ValueTask RejectAsync(Problem problem)
-    {
-        if (Response.HasStarted)
-        {
-            // Part of the response was sent, so closing the connection is the only way to signal the failure.
-            Abort();
-            return default;
-        }
-
-        Rejection = problem;
-        if (IsSocket)
-        {
-            return api.WebSockets.RejectAsync(this, problem);
-        }
-
-        // An etcd client gets the error in its own protocol's format.
-        if (api.Etcd.TryReject(http, problem))
-        {
-            return default;
-        }
-
-        var status = problem.Status ?? HttpCodes.StatusOf(problem.Code);
-        var revision = problem.Revision ?? api.Store.Applied.Revision;
-        Response.Clear();
-        SetHeaders(status, revision);
-        var headers = Response.Headers;
-        headers.ContentType = "application/problem+json";
-        headers.CacheControl = "no-store";
-        if (problem.Context is { } context)
-        {
-            headers[HeaderNames.Context] = context;
-        }
-
-        if (problem.RowRevision > 0)
-        {
-            headers.ETag = ETag(problem.RowRevision);
-        }
-
-        if (problem.TombstoneRevision > 0)
-        {
-            // Not an ETag, because clients take that as a sign that the row exists.
-            headers[HeaderNames.Tombstone] = problem.TombstoneRevision.ToString(CultureInfo.InvariantCulture);
-        }
-
-        if (status == StatusCodes.Status503ServiceUnavailable)
-        {
-            headers.RetryAfter = "1";
-        }
-
-        if (problem.Code == ProblemCode.Unauthenticated)
-        {
-            headers.WWWAuthenticate = "Bearer realm=\"raftcluster\"";
-        }
-
-        if (problem.Code == ProblemCode.DiskFull)
-        {
-            // A longer pause, because an operator must free disk space first.
-            headers.RetryAfter = "10";
-        }
-
-        SetRetryAfter(problem);
-        if (problem.Allow is not null)
-        {
-            headers.Allow = problem.Allow;
-        }
-
-        var body = new ArrayBufferWriter<byte>(initialCapacity: 512);
-        using (var json = new Utf8JsonWriter(body, JsonText.Options))
-        {
-            WriteProblem(json, problem, status, revision);
-        }
-
-        return EndAsync(body.WrittenSpan);
-    }
-
-    /// <summary>Ends the response with a body of known length.</summary>
-    public ValueTask EndAsync(ReadOnlySpan<byte> body)
-    {
-        if (ReserveResponseOrReject(body.Length) is { } rejection)
-        {
-            return RejectAsync(rejection);
-        }
-
-        Response.ContentLength = body.Length;
-        if (!IsHead)
-        {
-            // Not flushed here: the server does, once, when the request ends.
-            Response.BodyWriter.Write(body);
-        }
-
-        return default;
-    }
-
-    /// <summary>Ends the response with a small JSON object that has only ASCII characters.</summary>
-    public ValueTask EndJsonAsync(string json)
-    {
-        Response.ContentType = "application/json";
-        Span<byte> body = stackalloc byte[json.Length];
-        return EndAsync(body[..System.Text.Encoding.ASCII.GetBytes(json, body)]);
-    }
-
-    /// <summary>Ends the response with a JSON object whose members <paramref name="write"/> writes.</summary>
-    public ValueTask EndJsonAsync(Action<Utf8JsonWriter> write, int capacity = 256)
-    {
-        Response.ContentType = "application/json";
-        var body = new ArrayBufferWriter<byte>(capacity);
-        using (var json = new Utf8JsonWriter(body, JsonText.Options))
-        {
-            json.WriteStartObject();
-            write(json);
-            json.WriteEndObject();
-        }
-
-        return EndAsync(body.WrittenSpan);
-    }
-
-    /// <summary>A revision as an entity tag.</summary>
-    public static string ETag(long revision) => string.Create(CultureInfo.InvariantCulture, $"\"{revision}\"");
-
-    /// <summary>Writes a problem as a JSON object.</summary>
-    public void WriteProblem(Utf8JsonWriter json, Problem problem, int status, long revision)
-    {
-        var (code, title) = HttpCodes.Text(problem.Code);
-        json.WriteStartObject();
-        json.WriteString("type", $"/problems/{code}");
-        json.WriteString("title", title);
-        json.WriteNumber("status", status);
-        json.WriteString("detail", problem.Detail);
-        json.WriteString("instance", target.Path);
-        json.WriteString("code", code);
-        json.WriteString("outcome", HttpCodes.Text(problem.Outcome));
-        json.WriteBoolean("retryable", problem.Retryable);
-        if (problem.Field is not null)
-        {
-            json.WriteString("field", problem.Field);
-        }
-
-        if (problem.Limit is not null)
-        {
-            json.WriteString("limit", problem.Limit);
-        }
-
-        json.WritePropertyName("leader");
-        WriteLeader(json, api.Consensus.Leadership.Leader);
-        json.WriteNumber("revision", revision);
-        // Who holds the lock that the request wanted.
-        if (problem.Holder is { } holder)
-        {
-            json.WriteString("holder", holder.Owner);
-            json.WriteNumber("fence", holder.Fence);
-            json.WriteString("since", Locks.Instant.Format(holder.Since));
-        }
-
-        if (problem.OldestRevision is { } oldest)
-        {
-            json.WriteNumber("oldestRevision", oldest);
-        }
-
-        // For a device that is out of step: its last upload that the cluster has applied.
-        if (problem.LastUpload is var (number, hash))
-        {
-            json.WriteNumber("number", number);
-            json.WriteString("hash", hash);
-        }
-
-        if (problem.FullDisks.Count > 0)
-        {
-            FullDisk.Write(json, problem.FullDisks);
-        }
-
-        if (NodeTrace.Current is { } trace)
-        {
-            json.WriteString("traceId", trace.TraceId.ToHexString());
-        }
-
-        json.WriteEndObject();
-    }
-
-    /// <summary>Writes the leader: an object with its id and address, or null.</summary>
-    public static void WriteLeader(Utf8JsonWriter json, Member? leader)
-    {
-        if (leader is null)
-        {
-            json.WriteNullValue();
-            return;
-        }
-
-        json.WriteStartObject();
-        json.WriteString("id", leader.Id);
-        json.WriteString("url", Addresses.Format(leader.Url));
-        json.WriteEndObject();
-    }
 
     /// <summary>The raw target of a request.</summary>
     public static RequestTarget TargetOf(HttpContext http) =>

@@ -23,7 +23,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
     public RouteVerb[] Verbs { get; } =
-        Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
+        Verbs is [{ HasHead: true } first, .. var rest] ? [first, first with { Verb = "HEAD" }, .. rest] : Verbs;
 
     /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
     public bool IsRowRequest { get; init; }
@@ -56,24 +56,24 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Whether its responses have no end, as feeds and sockets. Their duration is not measured.</summary>
     public bool IsEndless { get; init; }
 
-    private static int _count;
+    private static int _routeCount;
 
     /// <summary>Its index among all routes, by which the metrics find its counters.</summary>
-    public int Number { get; } = Interlocked.Increment(ref _count) - 1;
+    public int Number { get; } = Interlocked.Increment(ref _routeCount) - 1;
 
     /// <summary>Handles a request to this path.</summary>
     public ValueTask RespondAsync(Call call)
     {
         call.Route = this;
-        for (var at = 0; at < Verbs.Length; at++)
+        for (var index = 0; index < Verbs.Length; index++)
         {
-            if (Verbs[at].Verb == call.Method)
+            if (Verbs[index].Verb == call.Method)
             {
-                call.Verb = at;
+                call.Verb = index;
                 call.IsRowRequest = IsRowRequest;
                 var right = call.IsWrite ? RightToWrite : RightToRead;
                 return call.Api.Authenticator is { } authenticator && right != Right.None
-                    ? AdmitAsync(call, authenticator, right)
+                    ? AuthenticateAsync(call, authenticator, right)
                     : ServeAsync(call);
             }
         }
@@ -89,9 +89,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     // Authenticates the caller. An unknown token may be newer than this node's rows, so the node catches up before it
     // rejects one.
-    private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
+    private ValueTask AuthenticateAsync(Call call, Authenticator authenticator, Right right)
     {
-        // A node has admitted a request before it forwards it. The JWT may have expired while the body arrived there.
+        // The node that forwarded a request has accepted its token already, and the token may have expired since then.
+        // WasAdmitted accepts a token for a few minutes after its expiry.
         var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security) with
         {
             WasAdmitted = call.IsForwardedByNode,
@@ -108,7 +109,6 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Checks the limits and the rights of an authenticated caller, and then serves the request.</summary>
     private ValueTask AdmitAsync(Call call, Caller caller, Right right)
     {
-        // A caller's roles may let it read more rows than it may write.
         call.Caller = caller = RightsOf(call, caller);
         // EnterAccount counts the request against the caller's limits, and returns the error if one is exceeded.
         if (call.EnterAccount(caller, KindOf(call)) is { } limited)
@@ -122,6 +122,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>The caller with the rights that it has in this request.</summary>
     private Caller RightsOf(Call call, Caller caller)
     {
+        // A caller's roles may let it read more rows than it may write.
         caller = call.IsWrite ? caller : caller.AsReader();
         if (caller.Right == Right.Site)
         {
@@ -185,7 +186,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             return false;
         }
 
-        // An administrator's feed includes the tokens, so it needs that right throughout.
+        // A feed that an administrator has opened includes the rows of tokens, so its caller must stay one.
         if (call.Caller.Right == Right.Admin && caller.Right != Right.Admin)
         {
             return false;
@@ -216,17 +217,19 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     // Parses and checks the request's options, and runs the handler. Each step returns its error, or null.
     private ValueTask ServeAsync(Call call)
     {
-        var problem = call.ReadOptions() ?? RejectReplicaOptions(call) ?? AdmitCondition(call) ?? Reserve(call);
+        var problem =
+            call.ReadOptions() ?? RejectReplicaOptions(call) ?? AdmitConditionalWrite(call) ?? ReserveIfLongLived(call);
         return problem is not null ? call.RejectAsync(problem) : Verbs[call.Verb].Handler(call);
     }
 
-    private Problem? AdmitCondition(Call call) =>
+    // A write with If-Match or If-None-Match compares a row, so the caller's limit on reads applies too.
+    private Problem? AdmitConditionalWrite(Call call) =>
         Verbs[call.Verb].Kind == RequestKind.Write && call.Options.Condition is not null ? call.AdmitRead() : null;
 
     private Problem? RejectReplicaOptions(Call call) => AcceptsReplicaOptions ? null : TableDispatch.Reject(call);
 
     // A request that may stay open for long needs memory from the budget for such requests.
-    private Problem? Reserve(Call call) =>
+    private Problem? ReserveIfLongLived(Call call) =>
         Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait
             ? OpenRequests.ReserveStream(call)
             : null;

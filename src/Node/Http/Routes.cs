@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
@@ -22,18 +21,10 @@ namespace RaftCluster.Node.Http;
 /// and <c>Exempt</c> one that no rate limit rejects. <c>Audited.As</c> records its requests in the audit log.
 /// <c>TableDispatch.Table</c> has one handler for tables with a leader, and one for those without. A right that a route
 /// does not specify is the administrator's. <c>CheckScope</c> checks a token that is limited to some tables or keys,
-/// and <c>ForSites</c> admits the tokens of other sites.
+/// and <c>ForSites</c> admits the tokens of other sites. The part <c>Matching</c> finds a request's route.
 /// </remarks>
-internal static class Routes
+internal static partial class Routes
 {
-    private const string KeyRoot = "/v1/kv/";
-    private const string MemberRoot = "/v1/members/";
-    private const string TableRoot = "/v1/tables/";
-    private const string RowsPart = "/rows";
-    private const string LeaseRoot = LeasePath.Root;
-    private const string LockRoot = LockPath.Root;
-    private const string ProblemRoot = ProblemPage.Root;
-
     private static readonly Route _row = new(
         "/v1/kv/{key}",
         Get(ReadRow.RespondAsync, RowSpec.Get),
@@ -347,148 +338,4 @@ internal static class Routes
             _problem,
             _console,
         ];
-
-    /// <summary>Finds a request's route and passes the request to it.</summary>
-    public static ValueTask RespondAsync(Call call)
-    {
-        var path = call.Target.Path;
-        if (path.StartsWith(KeyRoot, StringComparison.Ordinal))
-        {
-            call.SetPathParts(TableNames.KeyValue, keyStart: KeyRoot.Length);
-            return _row.RespondAsync(call);
-        }
-
-        if (path == _rows.Path)
-        {
-            call.SetPathParts(TableNames.KeyValue, keyStart: path.Length);
-            return _rows.RespondAsync(call);
-        }
-
-        if (path.StartsWith(TableRoot, StringComparison.Ordinal) && FindTableRoute(call, path) is { } tableRoute)
-        {
-            return tableRoute.RespondAsync(call);
-        }
-
-        foreach (var route in _fixed)
-        {
-            if (route.Path == path)
-            {
-                return route.RespondAsync(call);
-            }
-        }
-
-        if (path.StartsWith(MemberRoot, StringComparison.Ordinal))
-        {
-            return _member.RespondAsync(call);
-        }
-
-        if (path.StartsWith(LeaseRoot, StringComparison.Ordinal))
-        {
-            return _lease.RespondAsync(call);
-        }
-
-        if (path.StartsWith(LockRoot, StringComparison.Ordinal))
-        {
-            return _lock.RespondAsync(call);
-        }
-
-        if (path.StartsWith(TokenPath.Root, StringComparison.Ordinal))
-        {
-            return _token.RespondAsync(call);
-        }
-
-        if (path.StartsWith(IssuerEndpoint.Root, StringComparison.Ordinal))
-        {
-            return (IssuerEndpoint.IsRefresh(path) ? _issuerRefresh : _issuer).RespondAsync(call);
-        }
-
-        if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))
-        {
-            var end = path.AsSpan(SitePath.Root.Length);
-            if (end.EndsWith(SitePath.Compare, StringComparison.Ordinal))
-            {
-                return _siteCompare.RespondAsync(call);
-            }
-
-            return (end.EndsWith(SitePath.Changes, StringComparison.Ordinal) ? _siteChanges : _site).RespondAsync(call);
-        }
-
-        if (path.StartsWith(ProblemRoot, StringComparison.Ordinal))
-        {
-            return _problem.RespondAsync(call);
-        }
-
-        if (path.StartsWith(ConsoleFile.Root, StringComparison.Ordinal))
-        {
-            return _console.RespondAsync(call);
-        }
-
-        foreach (var feature in call.Api.Features)
-        {
-            if (feature.FindRoute(call) is { } ofFeature)
-            {
-                return ofFeature.RespondAsync(call);
-            }
-        }
-
-        if (call.Api.Etcd.Accepts(call.Request, path))
-        {
-            return call.Api.Etcd.RespondAsync(call, path);
-        }
-
-        var hint = Platform.Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
-        return call.RejectAsync(
-            new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path")
-        );
-    }
-
-    /// <summary>The member that a path names. It is not decoded, because a valid name needs no escapes.</summary>
-    public static string MemberOf(Call call) => call.Target.Path[MemberRoot.Length..];
-
-    /// <summary>The row's key: the percent-decoded tail of the path.</summary>
-    /// <returns>The error; null if it is valid.</returns>
-    public static Problem? ReadKey(Call call, out byte[] key)
-    {
-        // A malformed escape gives null, which the check rejects.
-        key = PercentEncoding.Decode(call.KeyText)!;
-        return Keys.Check("key", key, mayBeEmpty: false, call.TableText);
-    }
-
-    /// <summary>
-    /// Finds the route of a path that names a table; null if none. Records the table and key in the call.
-    /// </summary>
-    private static Route? FindTableRoute(Call call, string path)
-    {
-        var end = path.IndexOf('/', TableRoot.Length);
-        call.SetPathParts(end < 0 ? path[TableRoot.Length..] : path[TableRoot.Length..end], keyStart: path.Length);
-        if (end < 0)
-        {
-            return _table;
-        }
-
-        var rest = path.AsSpan(end);
-        if (rest is "/copies" or "/placement")
-        {
-            return rest is "/copies" ? _tableReplicas : _tablePlacement;
-        }
-
-        if (rest.StartsWith("/holders/", StringComparison.Ordinal))
-        {
-            call.SetPathParts(call.TableText, keyStart: end + "/holders/".Length);
-            return _tableHolders;
-        }
-
-        if (!rest.StartsWith(RowsPart, StringComparison.Ordinal))
-        {
-            return null;
-        }
-
-        if (rest.Length == RowsPart.Length)
-        {
-            return _tableRows;
-        }
-
-        call.SetPathParts(call.TableText, keyStart: end + RowsPart.Length + 1);
-        return rest[RowsPart.Length] == '/' ? _tableRow : null;
-    }
 }

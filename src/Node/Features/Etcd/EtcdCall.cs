@@ -144,8 +144,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
             return null;
         }
 
-        // A JWT gets no time to finish, because most of these calls can return rows.
-        if (Node.Authenticator!.Find(Credentials with { WasAdmitted = Caller.Issuer is null }) is not { } caller)
+        // WasAdmitted accepts a token for a few minutes after its expiry. A JWT does not get that grace, because most
+        // of these calls can return rows.
+        var isJwt = Caller.Issuer is not null;
+        if (Node.Authenticator!.Find(Credentials with { WasAdmitted = !isJwt }) is not { } caller)
         {
             return EtcdStatus.InvalidToken;
         }

@@ -98,7 +98,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        var reply = await RespondAsync(call, method, stream);
+        var reply = await DispatchAsync(call, method, stream);
         call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
@@ -136,7 +136,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
-        var reply = await RespondAsync(call, method, stream);
+        var reply = await DispatchAsync(call, method, stream);
         call.Etcd = (method, reply.Status.Code);
         if (reply.Message is { } message)
         {
@@ -162,7 +162,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var status = EtcdStatus.Ok;
         try
         {
-            status = (await RespondAsync(call, method, stream)).Status;
+            status = (await DispatchAsync(call, method, stream)).Status;
             call.Etcd = (method, status.Code);
         }
         catch (OperationCanceledException) when (call.Aborted.IsCancellationRequested)
@@ -191,7 +191,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         return reply;
     }
 
-    private ValueTask<Reply> RespondAsync(Call call, EtcdMethod method, IEtcdStream stream)
+    private ValueTask<Reply> DispatchAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
         // Record the call as cancelled until it has a response, in case the client leaves.
         call.Etcd = (method, StatusCode.Canceled);
@@ -217,8 +217,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     // method under a deadline.
     private async ValueTask<Reply> ServeAsync(Call http, EtcdMethod method, IEtcdStream stream)
     {
-        var headers = http.Request.Headers;
-        if (GrpcStream.ReadTimeout(headers, out var clientTimeout) is { } malformed)
+        if (GrpcStream.ReadTimeout(http.Request.Headers, out var clientTimeout) is { } malformed)
         {
             return malformed;
         }
@@ -231,21 +230,16 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
         if (!method.IsPublic)
         {
-            // Authenticate the caller, admit the call under the caller's rate limits, and then check its rights. The
-            // caller is null if it is rejected, or if authentication is off.
+            // The caller is null if it is rejected, or if authentication is off.
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
+            // EnterAccount admits the call under the caller's rate limits, and returns the error if one is exceeded.
             if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
             {
                 http.SetRetryAfter(limited);
                 return EtcdRejections.Of(limited);
             }
 
-            // A capability is a part of the API, which a token can be denied whatever its rights are.
-            rejection ??= http.Caller is { } caller
-                ? EtcdRejections.OfAny(
-                    Permissions.Check(caller, method.RequiredRight) ?? caller.Require(method.Capability)
-                )
-                : null;
+            rejection ??= CheckRights(http.Caller, method);
             if (rejection is not null)
             {
                 await new EtcdAudit(http).RecordRejectionAsync(method, rejection);
@@ -271,17 +265,11 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;
         using var deadline = Deadline.Start(usesClientTimeout ? clientTimeout!.Value : EtcdLimits.MaxWait, api.Time);
         using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
-        var call = new EtcdCall(http, deadline, streamLimit?.Token ?? http.Aborted)
-        {
-            Caller = http.Caller,
-            Credentials = credentials,
-            IsForwarded = headers.ContainsKey(HeaderNames.ForwardedBy),
-            NeedsLeader = headers["hasleader"].ToString() == "true",
-        };
+        var call = CreateCall(http, credentials, deadline, streamLimit?.Token ?? http.Aborted);
         try
         {
-            // With the header "hasleader", a client wants an error from a node that has no leader. First wait up to
-            // MaxLeaderless, a few seconds, in case an election is just running.
+            // A client that requires a leader wants an error from a node without one. First wait up to MaxLeaderless, a
+            // few seconds, in case an election is just running.
             if (
                 call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
@@ -311,6 +299,31 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return EtcdStatus.DeadlineExceeded;
         }
     }
+
+    /// <summary>
+    /// Checks that the caller has the method's right, and that its token is not denied this part of the API (a
+    /// capability). Returns the rejection, or null.
+    /// </summary>
+    private static EtcdStatus? CheckRights(Caller? caller, EtcdMethod method) =>
+        caller is null
+            ? null
+            : EtcdRejections.OfAny(
+                Permissions.Check(caller, method.RequiredRight) ?? caller.Require(method.Capability)
+            );
+
+    private static EtcdCall CreateCall(
+        Call http,
+        Credentials credentials,
+        Deadline deadline,
+        CancellationToken aborted
+    ) =>
+        new(http, deadline, aborted)
+        {
+            Caller = http.Caller,
+            Credentials = credentials,
+            IsForwarded = http.Request.Headers.ContainsKey(HeaderNames.ForwardedBy),
+            NeedsLeader = http.Request.Headers["hasleader"].ToString() == "true",
+        };
 
     /// <summary>
     /// Creates a token source that ends a stream at its client's deadline, unless that is too far off for a timer.

@@ -73,23 +73,37 @@ internal sealed class BrowserGuard(
             return null;
         }
 
-        var host = headers.Host.ToString();
-        if (!_isAnyHost && !ReferenceEquals(host, _lastAcceptedHost) && host != _lastAcceptedHost)
-        {
-            if (!IsKnown(NameOf(host)))
-            {
-                return new Problem(
-                    ProblemCode.ForeignOrigin,
-                    $"this node, which requires no token, is not known as '{NameOf(host)}': "
-                        + $"a web page may have led a name of its own here. "
-                        + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
-                    "Host"
-                );
-            }
+        return RejectUnknownHost(headers.Host.ToString()) ?? RejectForeignPage(request);
+    }
 
-            _lastAcceptedHost = host;
+    /// <summary>Blocks DNS rebinding, in which a page makes a name of its own resolve to this node.</summary>
+    private Problem? RejectUnknownHost(string host)
+    {
+        if (_isAnyHost || ReferenceEquals(host, _lastAcceptedHost) || host == _lastAcceptedHost)
+        {
+            return null;
         }
 
+        var name = NameOf(host);
+        if (!IsKnown(name))
+        {
+            return new Problem(
+                ProblemCode.ForeignOrigin,
+                $"this node, which requires no token, is not known as '{name}': "
+                    + $"a web page may have led a name of its own here. "
+                    + $"If the name is yours, such as a proxy's, state it: --{OptionName} {name}",
+                "Host"
+            );
+        }
+
+        _lastAcceptedHost = host;
+        return null;
+    }
+
+    /// <summary>Blocks a request that a browser sends for a page of another origin.</summary>
+    private Problem? RejectForeignPage(HttpRequest request)
+    {
+        var headers = request.Headers;
         // The page's origin is listed in --allow-origin.
         if (AllowedOrigins.HasAdmitted(request))
         {

@@ -43,9 +43,10 @@ internal static class TokenPut
             }
 
             // The new token must not outlive the caller's own, or have a scope that ends in "*", which is no wildcard.
-            problem ??= row is null
-                ? null
-                : call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
+            if (row is not null)
+            {
+                problem ??= call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
+            }
 
             await (
                 problem is not null
@@ -62,20 +63,10 @@ internal static class TokenPut
         row = null!;
         secret = null;
         var reader = new ObjectReader(json);
-        var role = reader.Text("role");
-        if (reader.Fault is null && Rights.Read(role) is null)
-        {
-            reader.Fail(
-                "role",
-                role is null
-                    ? $"is missing: one of {string.Join(", ", Rights.Names)}"
-                    : $"is one of {string.Join(", ", Rights.Names)}, not '{role}'"
-            );
-        }
-
+        var role = ReadRole(reader);
         var right = Rights.Read(role) ?? Right.None;
-        var on = ReadScopes(reader);
-        if (!on.IsEmpty && right is not (Right.Read or Right.Write))
+        var scopes = ReadScopes(reader);
+        if (!scopes.IsEmpty && right is not (Right.Read or Right.Write))
         {
             reader.Fail(
                 "on",
@@ -85,11 +76,7 @@ internal static class TokenPut
             );
         }
 
-        var hash = reader.Text("sha256");
-        if (hash is not null && (hash.Length != 64 || !hash.All(char.IsAsciiHexDigitLower)))
-        {
-            reader.Fail("sha256", "is not the SHA-256 of a secret: 64 hexadecimal digits in lower case");
-        }
+        var hash = ReadSecretHash(reader);
 
         var expires = ReadExpiry(reader, now);
         var limits = CallerLimits.Read(reader);
@@ -108,7 +95,7 @@ internal static class TokenPut
         }
 
         secret = hash is null ? TokenRow.NewSecret() : null;
-        row = new TokenRow(right, on, [.. hash is null ? TokenRow.HashOf(secret) : Convert.FromHexString(hash)])
+        row = new TokenRow(right, scopes, [.. hash is null ? TokenRow.HashOf(secret) : Convert.FromHexString(hash)])
         {
             Expires = expires,
             Limits = limits,
@@ -117,6 +104,30 @@ internal static class TokenPut
         return null;
     }
 
+    private static string? ReadRole(ObjectReader reader)
+    {
+        var role = reader.Text("role");
+        if (reader.Fault is null && Rights.Read(role) is null)
+        {
+            var roles = string.Join(", ", Rights.Names);
+            reader.Fail("role", role is null ? $"is missing: one of {roles}" : $"is one of {roles}, not '{role}'");
+        }
+
+        return role;
+    }
+
+    private static string? ReadSecretHash(ObjectReader reader)
+    {
+        var hash = reader.Text("sha256");
+        if (hash is not null && (hash.Length != 64 || !hash.All(char.IsAsciiHexDigitLower)))
+        {
+            reader.Fail("sha256", "is not the SHA-256 of a secret: 64 hexadecimal digits in lower case");
+        }
+
+        return hash;
+    }
+
+    // Reads the end of the token's life from "ttl" or "expires". Null means never, or an error in the reader.
     private static DateTimeOffset? ReadExpiry(ObjectReader reader, DateTimeOffset now)
     {
         var ttl = reader.Text("ttl");

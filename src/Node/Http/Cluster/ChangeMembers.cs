@@ -39,11 +39,7 @@ internal static class ChangeMembers
         // A member's zone and weight belong to the placement of tables, and are no change of Raft's configuration.
         if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
-            await (
-                MemberInput.ReadPlacement(Routes.MemberOf(call), fields!, out var zone, out var weight) is { } error
-                    ? call.RejectAsync(error)
-                    : PlacementRequests.SetMemberAsync(call, Routes.MemberOf(call), zone, weight, body)
-            );
+            await SetPlacementAsync(call, fields!, body);
             return;
         }
 
@@ -91,6 +87,14 @@ internal static class ChangeMembers
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         return call.EndAsync(body);
+    }
+
+    private static ValueTask SetPlacementAsync(Call call, Dictionary<string, string> fields, byte[] body)
+    {
+        var member = Routes.MemberOf(call);
+        return MemberInput.ReadPlacement(member, fields, out var zone, out var weight) is { } error
+            ? call.RejectAsync(error)
+            : PlacementRequests.SetMemberAsync(call, member, zone, weight, body);
     }
 
     private static Problem? CheckName(Call call) =>

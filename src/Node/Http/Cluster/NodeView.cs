@@ -117,42 +117,56 @@ internal static class NodeView
     /// The state of this node's replicas of tables without a leader; null if there are no such tables, and no files
     /// with rows that it has set aside.
     /// </summary>
-    private static OwnCopyBody? ReadReplica(HttpServices api) =>
-        api.Leaderless is { } node && (node.Tables.Leaderless.Count > 0 || node.LostFiles.Length > 0)
-            ? ReadReplica(api, node, node.PendingHints)
-            : null;
+    private static OwnCopyBody? ReadReplica(HttpServices api)
+    {
+        if (api.Leaderless is not { } node || (node.Tables.Leaderless.Count == 0 && node.LostFiles.Length == 0))
+        {
+            return null;
+        }
 
-    private static OwnCopyBody ReadReplica(
-        HttpServices api,
-        RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
-        IReadOnlyDictionary<string, int> pendingHints
-    ) =>
-        new(
+        var pendingHints = node.PendingHints;
+        return new(
             node.IncompleteTables,
             api.Options.CompareEvery.TotalMilliseconds,
+            Peers:
             [
                 .. node.ComparisonAges.Select(peer => new CopyPeerBody(
                     peer.Node,
                     pendingHints.GetValueOrDefault(peer.Node),
-                    Math.Round(peer.Age.TotalMilliseconds)
+                    ComparedAgoMs: Math.Round(peer.Age.TotalMilliseconds)
                 )),
             ],
-            // Only the leader reports on placed tables. A table that was just dropped has no report.
-            [
-                .. node
-                    .Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
-                    .Select(node.Placement.Report)
-                    .OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>()
-                    .Select(one => new PlacedBody(
-                        one.Table.Name,
-                        one.Moving + one.Waiting,
-                        one.IsPaused,
-                        [.. one.Warnings],
-                        one.CountUnavailable(ReachableMembers(api))
-                    )),
-            ],
+            Placed: ReadPlacedTables(api, node),
             node.LostFiles
         );
+    }
+
+    /// <summary>The status of each placed table. Only the leader reports it.</summary>
+    private static PlacedBody[] ReadPlacedTables(
+        HttpServices api,
+        RaftCluster.Node.Replication.Leaderless.LeaderlessNode node
+    )
+    {
+        if (api.Consensus.Leadership.Role != RaftCluster.Node.Consensus.Role.Leader)
+        {
+            return [];
+        }
+
+        // A table that was just dropped has no report, and OfType skips that null.
+        var reports = node
+            .Tables.Placed.Select(node.Placement.Report)
+            .OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>();
+        return
+        [
+            .. reports.Select(report => new PlacedBody(
+                report.Table.Name,
+                Unsettled: report.Moving + report.Waiting,
+                report.IsPaused,
+                [.. report.Warnings],
+                report.CountUnavailable(ReachableMembers(api))
+            )),
+        ];
+    }
 
     /// <summary>This node, and the members that responded to it within five election timeouts.</summary>
     private static HashSet<string> ReachableMembers(HttpServices api) =>

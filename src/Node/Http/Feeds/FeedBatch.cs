@@ -6,10 +6,13 @@ namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
 /// Serves the change feed as a long poll: one JSON batch with the events that exist, or the first that arrive within
-/// the wait. If all rows were requested first, they form one batch. A scan that exceeds its caller's limit on read
-/// bytes ends the batch even without an event. The reader so learns how far the scan came, before its token or its
-/// timeout can expire during the pause.
+/// the wait. An event is one transaction. With <c>from=0</c>, the batch has all current rows (the initial rows)
+/// instead. It reads the feed slice by slice, and after each slice it ends the batch, waits for an event, or reads on.
 /// </summary>
+/// <param name="call">The request.</param>
+/// <param name="feed">Reads the events. Its <c>Next</c> is the next revision, or 0 during the initial rows.</param>
+/// <param name="writer">Writes the response's body.</param>
+/// <param name="fromField">The parameter or header that named the first revision, for an error's message.</param>
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {
     /// <summary>A batch is full at this many bytes; a single event may be longer.</summary>
@@ -35,41 +38,28 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             interval
         );
 
-        // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
-        var first = feed.Next;
-        var hasInitialRows = first == 0;
+        var firstRevision = feed.Next;
         while (!call.Aborted.IsCancellationRequested)
         {
-            var written = writer.Written;
+            var writtenBefore = writer.Written;
             var step = await feed.ReadAsync(writer, call.Aborted);
             // A filter may skip most changes, so the scan counts if it cost more than the bytes that were written.
-            call.Account?.Charge(Limit.ReadBytes, Math.Max(writer.Written - written, feed.ScanCost));
+            call.Account?.Charge(Limit.ReadBytes, Math.Max(writer.Written - writtenBefore, feed.ScanCost));
             if (step == FeedStep.Compacted && writer.Written == 0)
             {
                 await call.RejectAsync(FeedQuery.Compacted(feed.Needed, feed.OldestRevision, fromField));
                 return;
             }
 
-            if (step == FeedStep.Compacted && (feed.Next == 0 || feed.IsInsideTransaction))
+            var isWithinRowsOrEvent = feed.Next == 0 || feed.IsInsideTransaction;
+            if (step == FeedStep.Compacted && isWithinRowsOrEvent)
             {
                 // A part of the initial rows, or of an event, is useless, and it can't be taken back.
                 call.Abort();
                 return;
             }
 
-            // A batch can end only between events. The initial rows are a complete batch, even if there are none; any
-            // other batch needs an event, or a scan that has advanced and would now have to wait. A caller is in debt
-            // while it is over its limit on read bytes.
-            var isInDebt = call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
-            var isScanSlowed = isInDebt && step == FeedStep.More && feed.Next > first;
-            var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
-            var mayEnd =
-                hasInitialRows
-                || step is FeedStep.AtEnd or FeedStep.Compacted
-                || writer.Written >= MaxBatchBytes
-                || writer.LacksMemory
-                || isInDebt;
-            if (isAtEventBoundary && mayEnd && (hasInitialRows || writer.Events > 0 || isScanSlowed))
+            if (IsBatchComplete(step, firstRevision))
             {
                 writer.EndBatch(feed.Next);
 
@@ -98,24 +88,55 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                     return;
                 }
             }
-            else if (!await ContinueAsync(deadline))
+            else if (!await PrepareNextSliceAsync(deadline))
             {
                 return;
             }
         }
     }
 
+    /// <summary>Whether the batch ends after the slice that was just read.</summary>
+    private bool IsBatchComplete(FeedStep step, long firstRevision)
+    {
+        var isOverReadLimit = call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
+        var isBetweenEvents = !feed.IsInsideTransaction && feed.Next > 0;
+        if (!isBetweenEvents)
+        {
+            return false;
+        }
+
+        // The initial rows are a batch of their own, even if there are none.
+        if (firstRevision == 0)
+        {
+            return true;
+        }
+
+        if (writer.Events > 0)
+        {
+            var hasNoMore = step is FeedStep.AtEnd or FeedStep.Compacted;
+            return hasNoMore || writer.Written >= MaxBatchBytes || writer.LacksMemory || isOverReadLimit;
+        }
+
+        // The filter has skipped every change so far, and the scan would now have to pause for the caller's limit. An
+        // empty batch tells the reader how far the scan came, before its token or its timeout can expire during the
+        // pause.
+        return isOverReadLimit && step == FeedStep.More && feed.Next > firstRevision;
+    }
+
     /// <summary>Sends a part of a long batch, and waits for its caller's limit and for memory.</summary>
     /// <returns>Whether the batch continues.</returns>
-    private async ValueTask<bool> ContinueAsync(Deadline deadline)
+    private async ValueTask<bool> PrepareNextSliceAsync(Deadline deadline)
     {
         // When memory is short, send whatever is unsent, because that releases its memory.
-        if (writer.Unsent >= (writer.LacksMemory ? 1 : MaxUnsentBytes) && !await SendAsync())
+        var mustSend = writer.LacksMemory ? writer.Unsent > 0 : writer.Unsent >= MaxUnsentBytes;
+        if (mustSend && !await SendAsync())
         {
             return false;
         }
 
         writer.ReleaseMemory();
+
+        // Pause, a second at a time, while the caller is over its limit on read bytes.
         var hasWaited = false;
         while (await call.PauseAsync(Limit.ReadBytes))
         {
@@ -143,8 +164,9 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             return false;
         }
 
-        // Out of memory and time with nothing written is the only case that can still be reported as an error.
-        if (hasMemory || writer.Written > 0 || !deadline.IsExpired)
+        // A lack of memory can be reported as an error only while nothing is written. Otherwise keep trying.
+        var mustReject = !hasMemory && writer.Written == 0 && deadline.IsExpired;
+        if (!mustReject)
         {
             return true;
         }

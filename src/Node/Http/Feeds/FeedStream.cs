@@ -6,18 +6,29 @@ namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
 /// Serves the change feed as an endless stream: events as they happen, and a periodic progress notice with the revision
-/// that the feed has reached.
+/// that the feed has reached. An event is one transaction. Each round of the loop reads a slice of events into the
+/// response, adds a progress notice if one is due, flushes, and waits if there is nothing more to read.
 /// </summary>
+/// <param name="call">The request.</param>
+/// <param name="feed">
+/// Reads the events. Its <c>Next</c> is the next revision to send. That is 0 while the current rows are being sent,
+/// with which a feed starts if the reader asks for <c>from=0</c>.
+/// </param>
+/// <param name="writer">Writes the response's body.</param>
 internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 {
-    private const string Slow = "this reader does not keep up: resume where it ended";
+    private const string SlowDetail = "this reader does not keep up: resume where it ended";
 
     private readonly ChangeHub _hub = call.Api.Feeds;
     private volatile bool _progressIsDue;
 
     // Whether the reader's connection was full at some point since it last caught up. Only such a reader is closed as
     // slow when it falls behind.
-    private bool _hadToWait;
+    private bool _wasConnectionFull;
+
+    // Each of these two phases ends with a progress notice: sending the current rows, and first catching up.
+    private bool _isSendingRows;
+    private bool _isCatchingUp = true;
 
     /// <summary>Runs until the reader disconnects or can't keep up, or the node stops.</summary>
     public async ValueTask RunAsync()
@@ -32,9 +43,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             interval
         );
         writer.Begin();
-        // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
-        var isSendingRows = feed.Next == 0;
-        var isBehind = true;
+        _isSendingRows = feed.Next == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
             if (_hub.IsStopping)
@@ -55,12 +64,19 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             // A caller that is over its rate limit is paused briefly, and reads nothing in this round. Otherwise it is
             // charged for the bytes that were written or scanned, whichever are more.
             var isPaused = await call.PauseAsync(Limit.ReadBytes);
-            var written = writer.Written;
+            var writtenBefore = writer.Written;
             var step = isPaused ? FeedStep.More : await feed.ReadAsync(writer, call.Aborted);
-            call.Account?.Charge(Limit.ReadBytes, isPaused ? 0 : Math.Max(writer.Written - written, feed.ScanCost));
+            call.Account?.Charge(
+                Limit.ReadBytes,
+                isPaused ? 0 : Math.Max(writer.Written - writtenBefore, feed.ScanCost)
+            );
 
-            // A reader that falls behind because of its limit is not slow.
-            _hadToWait &= !isPaused;
+            if (isPaused || step == FeedStep.AtEnd)
+            {
+                // The reader is not slow: its limit holds it back, or it has caught up.
+                _wasConnectionFull = false;
+            }
+
             if (step == FeedStep.Compacted)
             {
                 await EndCompactedAsync();
@@ -69,25 +85,14 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 
             // The feed has fallen out of the shared buffer of events. Close it only if its own connection was the
             // cause. Otherwise it continues from the store.
-            if (step == FeedStep.LeftBehind && _hadToWait)
+            if (step == FeedStep.LeftBehind && _wasConnectionFull)
             {
                 _hub.ClosedSlow.Add();
-                await EndAsync("slow", Slow);
+                await EndAsync("slow", SlowDetail);
                 return;
             }
 
-            _hadToWait &= step != FeedStep.AtEnd;
-            // A progress notice is sent periodically, after the initial rows, and when the reader first catches up; but
-            // only between events.
-            var rowsAreSent = isSendingRows && feed.Next > 0;
-            var hasCaughtUp = isBehind && step == FeedStep.AtEnd;
-            if ((_progressIsDue || rowsAreSent || hasCaughtUp) && !feed.IsInsideTransaction && feed.Next > 0)
-            {
-                isSendingRows = false;
-                _progressIsDue = false;
-                isBehind &= step != FeedStep.AtEnd;
-                WriteProgress();
-            }
+            WriteProgressIfDue(step);
 
             if (writer.Unsent > 0 && !await SendAsync())
             {
@@ -99,7 +104,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             if (writer.LacksMemory)
             {
                 // If it falls behind during this wait, other readers were slow, not this one.
-                _hadToWait = false;
+                _wasConnectionFull = false;
                 await writer.WaitForMemoryAsync(_hub, call.Aborted);
             }
             else if (step == FeedStep.AtEnd && !_progressIsDue)
@@ -107,6 +112,28 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 await feed.WaitAsync();
             }
         }
+    }
+
+    /// <summary>
+    /// Writes a progress notice periodically, after the current rows, and when the reader first catches up.
+    /// </summary>
+    private void WriteProgressIfDue(FeedStep step)
+    {
+        var isBetweenEvents = !feed.IsInsideTransaction && feed.Next > 0;
+        var hasCaughtUp = _isCatchingUp && step == FeedStep.AtEnd;
+        if (!isBetweenEvents || !(_progressIsDue || _isSendingRows || hasCaughtUp))
+        {
+            return;
+        }
+
+        _isSendingRows = false;
+        _progressIsDue = false;
+        if (hasCaughtUp)
+        {
+            _isCatchingUp = false;
+        }
+
+        WriteProgress();
     }
 
     private bool CheckAccess()
@@ -181,7 +208,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             return !sending.Result.IsCompleted;
         }
 
-        _hadToWait = true;
+        _wasConnectionFull = true;
         var pendingFlush = sending.AsTask();
         if (await WaitForFlushAsync(pendingFlush) is { } sent)
         {
@@ -202,7 +229,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         // The connection is aborted, unless the reader reads both the pending data and the notice in time.
         if (!feed.IsInsideTransaction)
         {
-            writer.Closed(feed.Next, "slow", Slow);
+            writer.Closed(feed.Next, "slow", SlowDetail);
             if (
                 await WaitForFlushAsync(pendingFlush) is { IsCompleted: false }
                 && await WaitForFlushAsync(writer.FlushAsync().AsTask()) is not null

@@ -22,13 +22,18 @@ internal static class ReadChanges
             return call.RejectAsync(problem!);
         }
 
-        // The parameter from may name a future revision. But Last-Event-ID, which is next - 1, names one that the
-        // reader has seen, so the cluster must have reached it.
-        return
-            query is { FromField: HeaderNames.LastEventId, From: { } next }
-            && next - 1 > call.Api.Store.Applied.Revision
-            ? RespondAheadAsync(call, query, next - 1)
-            : RespondAsync(call, query);
+        // The parameter "from" may name a future revision. But Last-Event-ID names one that the reader has seen, so the
+        // cluster must have reached it. The query then starts at the revision after that one.
+        if (query is { FromField: HeaderNames.LastEventId, From: { } next })
+        {
+            var lastSeen = next - 1;
+            if (lastSeen > call.Api.Store.Applied.Revision)
+            {
+                return RespondAheadAsync(call, query, lastSeen);
+            }
+        }
+
+        return RespondAsync(call, query);
     }
 
     /// <summary>

@@ -35,23 +35,27 @@ internal static class ReadLeases
             );
         }
 
-        if (ids is null)
-        {
-            return LeaseListing.PageAsync(call, first, (int)max);
-        }
+        return ids is null
+            ? LeaseListing.PageAsync(call, first, (int)max)
+            : ListByIdsAsync(call, ids, hasPaging: start is not null || limit is not null);
+    }
 
+    private static ValueTask ListByIdsAsync(Call call, string ids, bool hasPaging)
+    {
         // An invalid id becomes 0, which no lease has.
         var leaseIds = ids.Split(',').Select(static id => Numbers.Read(id, 1, long.MaxValue) ?? 0).ToHashSet();
-        var hasPaging = start is not null || limit is not null;
-        return leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || hasPaging
-            ? call.RejectAsync(
+        if (leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || hasPaging)
+        {
+            return call.RejectAsync(
                 Problem.Malformed(
                     "ids",
                     $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, "
                         + $"and go without start and limit"
                 )
-            )
-            : LeaseListing.ByIdsAsync(call, leaseIds);
+            );
+        }
+
+        return LeaseListing.ByIdsAsync(call, leaseIds);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LeasesListed page)

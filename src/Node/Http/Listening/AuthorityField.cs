@@ -32,22 +32,20 @@ internal static class AuthorityField
     {
         for (var at = 0; at < block.Length; )
         {
-            // The prefix length of an indexed field, a literal with indexing, a table size update, or a literal without
-            // indexing.
-            var bits = block[at] switch
+            // The top bits of an entry's first byte give its kind. The remaining bits start a number, such as an index.
+            var (numberBits, hasText) = block[at] switch
             {
-                >= 0x80 => 7,
-                >= 0x40 => 6,
-                >= 0x20 => 5,
-                _ => 4,
+                >= 0x80 => (7, false), // A field from a table, by its index.
+                >= 0x40 => (6, true), // A literal field that is added to the table.
+                >= 0x20 => (5, false), // A new size for the table.
+                _ => (4, true), // A literal field that is not added.
             };
-            if (!TryReadNumber(block, ref at, bits, out var index))
+            if (!TryReadNumber(block, ref at, numberBits, out var index))
             {
                 return null;
             }
 
-            // An indexed field and a size update have no text.
-            if (bits is 7 or 5)
+            if (!hasText)
             {
                 continue;
             }
@@ -66,9 +64,8 @@ internal static class AuthorityField
 
             if (index == AuthorityIndex)
             {
-                return (isHuffman ? Decode(text) : Encoding.ASCII.GetString(text)) is { } value
-                    ? (begin..at, value)
-                    : null;
+                var value = isHuffman ? Decode(text) : Encoding.ASCII.GetString(text);
+                return value is null ? null : (begin..at, value);
             }
         }
 

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Http.Listening;
 /// Filters an HTTP/2 client's bytes, and removes a scheme from <c>:authority</c>. Clients of etcd 3.4 put a URL with
 /// <c>http://</c> there when they query one server's status. etcd accepts that, but Kestrel would reset the stream.
 /// </summary>
+/// <remarks>
+/// It has two modes. At first it copies complete frames from the input into a buffer, repairs the HEADERS frames among
+/// them, and lets the server read from that buffer. If the first request needs no repair, it switches to passing the
+/// input through unchanged, once the server has consumed the buffer.
+/// </remarks>
 /// <param name="input">What the client sends.</param>
 internal sealed class AuthorityReader(PipeReader input) : PipeReader
 {
@@ -33,17 +38,17 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private bool _hasPreface;
 
     // Whether some request had a scheme in its authority, so that all later ones are inspected too.
-    private bool _hasScheme;
+    private bool _hasSeenScheme;
 
     /// <summary>Whether the last read returned <see cref="_frames"/> rather than the input's buffer.</summary>
-    private bool _isBuffered;
+    private bool _lastReadWasBuffered;
 
     /// <summary>Whether nothing needs inspecting any more, so that all bytes pass through unchanged.</summary>
     private bool _isPassThrough;
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
-    private bool IsEmpty => _consumed == _frames.WrittenCount;
+    private bool IsBufferEmpty => _consumed == _frames.WrittenCount;
 
     /// <summary>The connection middleware that installs the reader.</summary>
     public static ConnectionDelegate Before(ConnectionDelegate next) =>
@@ -59,15 +64,15 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        _isBuffered = !_isPassThrough || !IsEmpty;
-        return _isBuffered ? ReadFramesAsync(cancellationToken) : input.ReadAsync(cancellationToken);
+        _lastReadWasBuffered = !_isPassThrough || !IsBufferEmpty;
+        return _lastReadWasBuffered ? ReadFramesAsync(cancellationToken) : input.ReadAsync(cancellationToken);
     }
 
     /// <inheritdoc/>
     public override bool TryRead(out ReadResult result)
     {
-        _isBuffered = !_isPassThrough || !IsEmpty;
-        if (!_isBuffered)
+        _lastReadWasBuffered = !_isPassThrough || !IsBufferEmpty;
+        if (!_lastReadWasBuffered)
         {
             return input.TryRead(out result);
         }
@@ -95,7 +100,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        if (!_isBuffered)
+        if (!_lastReadWasBuffered)
         {
             input.AdvanceTo(consumed, examined);
             return;
@@ -103,7 +108,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         _isExamined = _lastBuffer.Slice(examined).IsEmpty;
         _consumed += (int)_lastBuffer.Slice(_lastBuffer.Start, consumed).Length;
-        if (IsEmpty)
+        if (IsBufferEmpty)
         {
             _frames.ResetWrittenCount();
             _consumed = 0;
@@ -169,19 +174,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     {
         if (!_hasPreface)
         {
-            Span<byte> begin = stackalloc byte[(int)Math.Min(rest.Length, Preface.Length)];
-            rest.Slice(0, begin.Length).CopyTo(begin);
-            // A client that does not start with the preface does not speak HTTP/2.
-            _isPassThrough = !Preface.StartsWith(begin);
-            _hasPreface = begin.Length == Preface.Length;
-            if (_isPassThrough || !_hasPreface)
-            {
-                return false;
-            }
-
-            _frames.Write(begin);
-            rest = rest.Slice(begin.Length);
-            return true;
+            return TryBufferPreface(ref rest);
         }
 
         if (rest.Length < HeaderLength)
@@ -204,12 +197,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         var frame = rest.Slice(0, length);
         if (header[3] == HeadersType)
         {
-            var headers = frame.ToArray();
-            var changed = WithoutScheme(headers);
-            // A client whose first request has a plain host name will keep doing so.
-            _hasScheme |= changed is not null;
-            _isPassThrough = !_hasScheme;
-            _frames.Write(changed ?? headers);
+            BufferHeadersFrame(frame.ToArray());
         }
         else
         {
@@ -223,6 +211,32 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         return true;
     }
 
+    private bool TryBufferPreface(ref ReadOnlySequence<byte> rest)
+    {
+        Span<byte> firstBytes = stackalloc byte[(int)Math.Min(rest.Length, Preface.Length)];
+        rest.Slice(0, firstBytes.Length).CopyTo(firstBytes);
+        // A client that does not start with the preface does not speak HTTP/2.
+        _isPassThrough = !Preface.StartsWith(firstBytes);
+        _hasPreface = firstBytes.Length == Preface.Length;
+        if (_isPassThrough || !_hasPreface)
+        {
+            return false;
+        }
+
+        _frames.Write(firstBytes);
+        rest = rest.Slice(firstBytes.Length);
+        return true;
+    }
+
+    private void BufferHeadersFrame(byte[] frame)
+    {
+        var repaired = WithoutScheme(frame);
+        _hasSeenScheme |= repaired is not null;
+        // A client whose first request has a plain host name will keep sending one.
+        _isPassThrough = !_hasSeenScheme;
+        _frames.Write(repaired ?? frame);
+    }
+
     /// <summary>
     /// Returns the HEADERS frame with the scheme removed from its authority; null if there is none to remove.
     /// </summary>
@@ -230,7 +244,9 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     {
         // The header fields follow the length of the padding (1 byte) and the priority (5 bytes), if those are present.
         var flags = frame[4];
-        var begin = HeaderLength + ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
+        var padLengthBytes = (flags & PaddedFlag) != 0 ? 1 : 0;
+        var priorityBytes = (flags & PriorityFlag) != 0 ? 5 : 0;
+        var begin = HeaderLength + padLengthBytes + priorityBytes;
         if (begin > frame.Length || AuthorityField.Find(frame.AsSpan(begin)) is not { } field)
         {
             return null;

@@ -28,19 +28,20 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     private const byte Padded = 8;
 
     /// <summary>A compressed byte of a header becomes up to 1.6 characters of UTF-16: about 3 bytes.</summary>
-    private const int PerHeaderByte = 3;
+    private const int MemoryPerHeaderByte = 3;
 
     /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
-    private readonly byte[] _start = new byte[HeaderLength + 1];
+    private readonly byte[] _frameStart = new byte[HeaderLength + 1];
 
     /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
-    private int _arrived = -PrefaceLength;
+    private int _arrivedBytes = -PrefaceLength;
 
     // Stream ids rise, so headers with a higher id than this one start a new request.
     private int _newestStream;
     private volatile bool _isEnding;
 
-    private int PayloadLength => BinaryPrimitives.ReadInt32BigEndian(_start) >>> 8;
+    /// <summary>The first three bytes of the frame's header.</summary>
+    private int PayloadLength => BinaryPrimitives.ReadInt32BigEndian(_frameStart) >>> 8;
 
     /// <inheritdoc/>
     /// <remarks>The server does this only when the connection ends. So a wait for memory must end too.</remarks>
@@ -80,25 +81,26 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     /// <returns>The number of bytes consumed.</returns>
     private int Consume(ReadOnlySpan<byte> bytes)
     {
-        var end = _arrived switch
+        // Where the current part ends, counted like _arrivedBytes from the start of the frame.
+        var end = _arrivedBytes switch
         {
             < 0 => 0,
             < HeaderLength => HeaderLength,
             _ => HeaderLength + PayloadLength,
         };
-        var taken = Math.Min(bytes.Length, end - _arrived);
+        var taken = Math.Min(bytes.Length, end - _arrivedBytes);
         // Keep the header and the payload's first byte, which CountFrame needs.
-        if (_arrived is >= 0 and <= HeaderLength)
+        if (_arrivedBytes is >= 0 and <= HeaderLength)
         {
-            bytes[..Math.Min(taken, _start.Length - _arrived)].CopyTo(_start.AsSpan(_arrived));
+            bytes[..Math.Min(taken, _frameStart.Length - _arrivedBytes)].CopyTo(_frameStart.AsSpan(_arrivedBytes));
         }
 
-        _arrived += taken;
-        if (_arrived == HeaderLength + PayloadLength)
+        _arrivedBytes += taken;
+        if (_arrivedBytes == HeaderLength + PayloadLength)
         {
             // Only a complete frame counts: no request could read a part of one, and so free its memory.
             CountFrame();
-            _arrived = 0;
+            _arrivedBytes = 0;
         }
 
         return taken;
@@ -106,17 +108,17 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
 
     private void CountFrame()
     {
-        var kind = _start[3];
-        var flags = _start[4];
-        var stream = BinaryPrimitives.ReadInt32BigEndian(_start.AsSpan(5)) & int.MaxValue;
+        var kind = _frameStart[3];
+        var flags = _frameStart[4];
+        var stream = BinaryPrimitives.ReadInt32BigEndian(_frameStart.AsSpan(5)) & int.MaxValue;
         if (kind is Headers or Continuation)
         {
-            unread.AddHeaders(stream, PerHeaderByte * PayloadLength, isNew: stream > _newestStream);
+            unread.AddHeaders(stream, MemoryPerHeaderByte * PayloadLength, isNew: stream > _newestStream);
             _newestStream = Math.Max(_newestStream, stream);
         }
         else if (kind == Data)
         {
-            var padding = (flags & Padded) != 0 ? 1 + _start[HeaderLength] : 0;
+            var padding = (flags & Padded) != 0 ? 1 + _frameStart[HeaderLength] : 0;
             unread.AddBody(stream, Math.Max(0, PayloadLength - padding));
         }
     }

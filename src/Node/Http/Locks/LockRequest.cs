@@ -13,23 +13,25 @@ internal static class LockRequest
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out Operation.AcquireLock acquire, out TimeSpan wait)
     {
-        // Take consumes a query parameter. All are consumed even after an error, and the first error is returned.
         var options = call.Options;
         wait = options.WaitParameter ?? TimeSpan.Zero;
-        var problem = LockPath.Read(call, out var name);
-        var nextProblem = LeaseChecks.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
-        problem ??= nextProblem;
         var owner = call.Query.Take("owner");
-        problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        nextProblem = LockRequests.BindGuards(
+        var nameProblem = LockPath.Read(call, out var name);
+        var ttlProblem = LeaseChecks.ReadTtl(call.Query.Take("ttl") ?? DefaultTtl, out var ttl);
+        var guardProblem = LockRequests.BindGuards(
             call.Api,
             name,
             call.Query.TakeAll("guard"),
             call.Query.Take("guard-table"),
             out var guards
         );
-        problem ??=
-            nextProblem
+
+        // Each check has returned its error or null. The first error is reported.
+        var problem =
+            nameProblem
+            ?? ttlProblem
+            ?? (owner is null ? null : LeaseChecks.CheckOwner(owner))
+            ?? guardProblem
             ?? call.Query.RejectUnknown("ttl", "owner", "guard", "guard-table")
             ?? LeasePath.RejectOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)

@@ -19,33 +19,43 @@ internal static class ReleaseLock
             : WritePath.RunAsync(call, new LockRelease(release), body: default);
     }
 
+    /// <summary>Parses the request. Each check returns its error or null, and the first error is reported.</summary>
     private static Problem? Read(Call call, out Operation.ReleaseLock release)
     {
-        var problem = LockPath.Read(call, out var name);
         var owner = call.Query.Take("owner");
-
-        // The fence that the holder must have; 0 if none is specified.
-        var number = 0L;
-        if (call.Query.Take("fence") is { } fence)
+        var guard = call.Query.TakeAll("guard");
+        var fence = 0L;
+        var force = false;
+        var problem =
+            LockPath.Read(call, out var name)
+            ?? ReadFence(call, out fence)
+            ?? call.Query.TakeFlag("force", out force)
+            ?? CheckGuard(guard)
+            ?? (owner is null ? null : LeaseChecks.CheckOwner(owner))
+            ?? call.Query.RejectUnknown("owner", "fence", "force", "guard");
+        var identifiesGrant = owner is not null || fence != 0 || force;
+        if (!identifiesGrant)
         {
-            number = Numbers.Read(fence, 1, long.MaxValue) ?? 0;
-            problem ??=
-                number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
+            problem ??= Problem.Malformed("owner", "specify owner, fence or force=true to say which grant to release");
         }
 
-        var flagProblem = call.Query.TakeFlag("force", out var force);
-        problem ??= flagProblem;
-        var guard = call.Query.TakeAll("guard");
-        problem ??= guard is [] or ["drop"]
-            ? null
-            : Problem.Malformed("guard", "guard is 'drop' when a lock is released");
-        problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        problem ??= call.Query.RejectUnknown("owner", "fence", "force", "guard");
-        problem ??=
-            owner is null && number == 0 && !force
-                ? Problem.Malformed("owner", "specify owner, fence or force=true to say which grant to release")
-                : null;
-        release = new Operation.ReleaseLock(name, owner, number, force, DropGuard: guard.Count > 0);
+        release = new Operation.ReleaseLock(name, owner, fence, force, DropGuard: guard.Count > 0);
         return problem;
     }
+
+    /// <summary>Reads the fence that the holder must have. It is 0 if none is specified.</summary>
+    private static Problem? ReadFence(Call call, out long fence)
+    {
+        fence = 0;
+        if (call.Query.Take("fence") is not { } text)
+        {
+            return null;
+        }
+
+        fence = Numbers.Read(text, min: 1, max: long.MaxValue) ?? 0;
+        return fence == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
+    }
+
+    private static Problem? CheckGuard(IReadOnlyList<string> guard) =>
+        guard is [] or ["drop"] ? null : Problem.Malformed("guard", "guard is 'drop' when a lock is released");
 }

@@ -43,26 +43,30 @@ internal static class RequestBody
 
         var receiving = call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
         var hasWaited = !receiving.IsCompleted;
-        var (receipt, body) = await receiving;
+        var (status, body) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
-        call.ChargeBody(receipt == ReceiveStatus.TooLong ? max : body.Length);
-        call.RejectionAfterBody ??= hasWaited ? call.Route?.Readmit(call) : null;
-        if (receipt == ReceiveStatus.Complete && call.RejectionAfterBody is { } unauthorized)
+        call.ChargeBody(status == ReceiveStatus.TooLong ? max : body.Length);
+        if (hasWaited)
         {
+            // A client can make its body take hours, so check that its token and its rights are still valid.
+            call.RejectionAfterBody ??= call.Route?.Readmit(call);
+        }
+
+        if (status == ReceiveStatus.Complete && call.RejectionAfterBody is { } unauthorized)
+        {
+            // End the read here, because the caller gets no body to advance over.
             call.Request.BodyReader.AdvanceTo(body.Start, body.End);
             return (unauthorized, default);
         }
 
-        return (
-            receipt switch
-            {
-                ReceiveStatus.TooLong => TooLarge(call, max),
-                ReceiveStatus.OutOfMemory => OutOfMemory(),
-                ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
-                _ => null,
-            },
-            body
-        );
+        var problem = status switch
+        {
+            ReceiveStatus.TooLong => TooLarge(call, max),
+            ReceiveStatus.OutOfMemory => OutOfMemory(),
+            ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
+            _ => null,
+        };
+        return (problem, body);
     }
 
     /// <summary>Reads a JSON body in any encoding that an editor or a shell may use, and returns it as UTF-8.</summary>

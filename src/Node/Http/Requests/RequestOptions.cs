@@ -82,9 +82,11 @@ internal sealed class RequestOptions : CallerOptions
 
     private bool IsSpecified(RequestOption option) => (_specified & (1u << (int)option)) != 0;
 
+    private void MarkSpecified(RequestOption option) => _specified |= 1u << (int)option;
+
     private Problem? SetHeader(RequestOption option, string name, StringValues values)
     {
-        _specified |= 1u << (int)option;
+        MarkSpecified(option);
         if (values.Count == 1)
         {
             return Set(option, name, values[0]!);
@@ -128,13 +130,14 @@ internal sealed class RequestOptions : CallerOptions
             return (true, Set(option, name, value));
         }
 
-        // A forwarding node puts the remaining wait into the header, which then overrides the parameter.
-        return (
-            true,
-            IsForwarded
-                ? null
-                : Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}")
-        );
+        // The option also came as a header. A forwarding node causes that: it puts the remaining wait into the header,
+        // which then overrides the parameter.
+        if (IsForwarded)
+        {
+            return (Known: true, Problem: null);
+        }
+
+        return (true, Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}"));
     }
 
     /// <summary>
@@ -143,17 +146,18 @@ internal sealed class RequestOptions : CallerOptions
     private static bool IsLockParameter(RequestOption option, string value) =>
         option == RequestOption.Fence && value.Length > 0 && !value.AsSpan().ContainsAnyExceptInRange('0', '9');
 
+    /// <summary>Parses and stores one option. The name is that of its header or parameter, for the error.</summary>
     private Problem? Set(RequestOption option, string name, string value)
     {
         switch (option)
         {
             case RequestOption.Consistency:
-                _specified |= 1u << (int)option;
+                MarkSpecified(option);
                 return SetConsistency(name, value);
             case RequestOption.Session:
                 return SetSession(name, value);
             case RequestOption.MaxStaleness:
-                _specified |= 1u << (int)option;
+                MarkSpecified(option);
                 return SetTime(name, value, time => MaxStaleness = time);
             case RequestOption.Wait:
                 return SetTime(name, value, time => Wait = time);
@@ -161,15 +165,15 @@ internal sealed class RequestOptions : CallerOptions
                 FallsBackToLeader = value == "leader";
                 return null;
             case RequestOption.Fallback:
-                return NoneOf(name, value, "leader, fail");
+                return InvalidChoice(name, value, "leader, fail");
             case RequestOption.Durability:
-                _specified |= 1u << (int)option;
+                MarkSpecified(option);
                 return SetDurability(name, value);
             case RequestOption.Forward when value == "never":
                 NeverForward = true;
                 return null;
             case RequestOption.Forward:
-                return NoneOf(name, value, "never");
+                return InvalidChoice(name, value, "never");
             case RequestOption.IfMatch or RequestOption.IfNoneMatch:
                 return SetTags(option, name, value);
             case RequestOption.Fence:
@@ -182,12 +186,12 @@ internal sealed class RequestOptions : CallerOptions
                 Site = value == "home" ? SiteChoice.Home : SiteChoice.Here;
                 return null;
             case RequestOption.Site:
-                return NoneOf(name, value, "home, here");
+                return InvalidChoice(name, value, "home, here");
             case RequestOption.ForwardedBy:
                 IsForwarded = true;
                 return null;
             case RequestOption.FromSite:
-                return SetFrom(name, value);
+                return SetSendingSite(name, value);
             default:
                 return null;
         }
@@ -197,7 +201,7 @@ internal sealed class RequestOptions : CallerOptions
     /// Parses the header with which another site forwards a write to the home of its rows: the site's name, and
     /// optionally the hash of the client's original request.
     /// </summary>
-    private Problem? SetFrom(string name, string value)
+    private Problem? SetSendingSite(string name, string value)
     {
         From = value.Split(' ') switch
         {
@@ -215,7 +219,7 @@ internal sealed class RequestOptions : CallerOptions
 
     private Problem? SetConsistency(string name, string value)
     {
-        (var known, Consistency) = value switch
+        (var isValid, Consistency) = value switch
         {
             "linearizable" => (true, ReadConsistency.Linearizable),
             "session" => (true, ReadConsistency.Session),
@@ -223,19 +227,19 @@ internal sealed class RequestOptions : CallerOptions
             "local" => (true, ReadConsistency.Local),
             _ => (false, default),
         };
-        return known ? null : NoneOf(name, value, "linearizable, session, bounded, local");
+        return isValid ? null : InvalidChoice(name, value, "linearizable, session, bounded, local");
     }
 
     private Problem? SetDurability(string name, string value)
     {
-        (var known, Durability) = value switch
+        (var isValid, Durability) = value switch
         {
             "quorum" => (true, Durability.Quorum),
             "all" => (true, Durability.All),
             "leader" => (true, Durability.Leader),
             _ => (false, default),
         };
-        return known ? null : NoneOf(name, value, "quorum, all, leader");
+        return isValid ? null : InvalidChoice(name, value, "quorum, all, leader");
     }
 
     private Problem? SetSession(string name, string value)
@@ -316,8 +320,8 @@ internal sealed class RequestOptions : CallerOptions
             );
         }
 
-        var bounded = IsSpecified(RequestOption.MaxStaleness);
-        return (Consistency, bounded) switch
+        var hasMaxStaleness = IsSpecified(RequestOption.MaxStaleness);
+        return (Consistency, hasMaxStaleness) switch
         {
             (ReadConsistency.Bounded, false) => Problem.Malformed(
                 HeaderNames.MaxStaleness,
@@ -331,6 +335,6 @@ internal sealed class RequestOptions : CallerOptions
         };
     }
 
-    private static Problem NoneOf(string name, string value, string known) =>
-        Problem.Malformed(name, $"{name} is one of {known}, not '{value}'");
+    private static Problem InvalidChoice(string name, string value, string choices) =>
+        Problem.Malformed(name, $"{name} is one of {choices}, not '{value}'");
 }

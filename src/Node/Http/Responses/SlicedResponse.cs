@@ -19,7 +19,10 @@ internal static class SlicedResponse
     /// </summary>
     /// <param name="call">The request.</param>
     /// <param name="budget">The memory of the slice.</param>
-    /// <param name="canEndEarly">Whether the caller ends the page itself if <see cref="HasOutlastedToken"/>.</param>
+    /// <param name="canEndEarly">
+    /// Whether the response can end with a page token if the access token is no longer valid. Otherwise the connection
+    /// is closed in that case.
+    /// </param>
     /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> SendAsync(Call call, ResponseSlice budget, bool canEndEarly)
     {
@@ -80,7 +83,8 @@ internal static class SlicedResponse
 
         // The client gets the stall time, plus a sixtieth of it for each 64 KiB. By default that is a minute, plus a
         // second for each 64 KiB. After that, the timer checks ten times per stall time whether others lack memory.
-        var allowedTime = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
+        var blocksOf64KiB = body.UnflushedBytes >> 16;
+        var allowedTime = stall * (1 + (blocksOf64KiB / 60.0));
         var flush = body.FlushAsync();
         await using var timer =
             holdsMemory && !flush.IsCompleted

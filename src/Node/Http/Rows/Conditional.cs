@@ -15,8 +15,9 @@ internal static class Conditional
     /// <returns>Whether it is unchanged, so that no body follows.</returns>
     public static bool SetHeaders(Call call, long changedAt, long version, long revision, bool mayBeUnchanged = true)
     {
-        var isUnchanged =
-            mayBeUnchanged && call.Options.IfNoneMatch is { } none && !none.IfNoneMatch().Accepts(changedAt);
+        // The condition If-None-Match fails if one of the client's tags matches the resource's revision.
+        var clientHasCurrentTag = call.Options.IfNoneMatch is { } tags && !tags.IfNoneMatch().Accepts(changedAt);
+        var isUnchanged = mayBeUnchanged && clientHasCurrentTag;
         call.SetHeaders(isUnchanged ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, revision);
         call.Response.Headers.ETag = Call.ETag(changedAt);
         call.Response.Headers[HeaderNames.Version] = version.ToString(CultureInfo.InvariantCulture);

@@ -1,11 +1,16 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary><c>GET</c> of a table's rows: streams the rows of a range, or counts them.</summary>
+/// <summary>
+/// <c>GET</c> of a table's rows: streams the rows of a range, or counts them. The static <c>RespondAsync</c> parses the
+/// query, and <c>ReadPath</c> calls <c>WriteResponseAsync</c> with a view (a snapshot of the rows) once this node is
+/// fresh enough. Every path from there must dispose that view.
+/// </summary>
 internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 {
     /// <summary>Handles the request.</summary>
@@ -39,12 +44,8 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
     {
         if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)
         {
-            // The table was created without a leader while this request was on its way, so read it from its replicas
-            // instead.
             view.Dispose();
-            return ReplicaOptions.OfRead(call, leaderless, n: null, out var options) is { } error
-                ? call.RejectAsync(error)
-                : ReplicaScan.RunAsync(call, leaderless, rangeQuery, options);
+            return ReadFromReplicasAsync(call, leaderless);
         }
 
         var scan = new RangeScan(rangeQuery, this);
@@ -62,18 +63,26 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             return CountAsync(call, scan, view, revision);
         }
 
-        var lines = call
+        var isJsonLines = call
             .Request.Headers.Accept.ToString()
             .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
-        call.Response.ContentType = lines ? "application/x-ndjson" : "application/json";
+        call.Response.ContentType = isJsonLines ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {
             view.Dispose();
             return default;
         }
 
-        return StreamAsync(call, scan, view, revision, lines);
+        return StreamAsync(call, scan, view, revision, isJsonLines);
     }
+
+    /// <summary>
+    /// Serves the rare case that the table was created without a leader while this request was on its way.
+    /// </summary>
+    private ValueTask ReadFromReplicasAsync(Call call, Table table) =>
+        ReplicaOptions.OfRead(call, table, n: null, out var options) is { } error
+            ? call.RejectAsync(error)
+            : ReplicaScan.RunAsync(call, table, rangeQuery, options);
 
     private static async ValueTask CountAsync(Call call, RangeScan scan, IRowReader view, long revision)
     {
@@ -81,12 +90,12 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         await call.EndJsonAsync($"{{\"revision\":{revision},\"count\":{count}}}");
     }
 
-    private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool lines)
+    private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool isJsonLines)
     {
         // The pace gives a long read time slices on separate threads, so that it does not hold up other requests.
         var pace = call.BeginRead();
         // JSON lines can carry the next page's token only in a header, so it must be found before any row is sent.
-        if (lines && rangeQuery.Limit is { } limit)
+        if (isJsonLines && rangeQuery.Limit is { } limit)
         {
             string? next = null;
             try
@@ -114,7 +123,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         }
 
         using var budget = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
-        using var rows = new RangeWriter(call.Response.BodyWriter, lines, rangeQuery.KeysOnly, scan.Form, budget);
+        using var rows = new RangeWriter(call.Response.BodyWriter, isJsonLines, rangeQuery.KeysOnly, scan.Form, budget);
         rows.Begin(revision);
         var slice = scan.First;
         // Write slice by slice. Each has its own view at the same revision, so that a slow client keeps no view open.
@@ -122,8 +131,9 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         {
             using (view)
             {
-                // Wait for the next time slice if this one is used up, or if the read already runs on those threads.
-                if (pace.IsLong || pace.IsLate)
+                // A read waits for its turn once it counts as long, or has used up its time.
+                var needsTimeSlice = pace.IsLong || pace.IsLate;
+                if (needsTimeSlice)
                 {
                     await pace.YieldAsync(call.Aborted);
                 }
@@ -144,7 +154,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             }
 
             // A page may end before its limit if its body can still get a page token, which needs a last key.
-            var canEndEarly = !lines && rangeQuery.Limit is not null && !slice.LastKey.IsEmpty;
+            var canEndEarly = !isJsonLines && rangeQuery.Limit is not null && !slice.LastKey.IsEmpty;
             if (!await SlicedResponse.SendAsync(call, budget, canEndEarly))
             {
                 return;
@@ -161,7 +171,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 break;
             }
 
-            if (RangeScan.NextView(call, revision) is not { } newer)
+            if (RangeScan.NextView(call, revision) is not { } nextView)
             {
                 // The revision was compacted meanwhile, and part of the response was sent. Closing the connection
                 // signals that.
@@ -169,7 +179,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 return;
             }
 
-            view = newer;
+            view = nextView;
         }
 
         rows.End(slice.HasMore ? new PageToken(revision, rangeQuery.Hash, slice.LastKey).ToString() : null);

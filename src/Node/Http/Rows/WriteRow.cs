@@ -112,24 +112,16 @@ internal static class WriteRow
         }
 
         var type = call.Request.ContentType;
-        // A put with a lease is encoded differently. An untyped put (curl labels every body as a form) is encoded
-        // later, when the type of the existing row is known, which it keeps. So both need their own copy of the value.
         if (lease != default || type == UntypedPut.Form)
         {
+            // These writes are encoded later, so they need their own copy of the value.
             var copy = value.ToArray();
             call.Request.BodyReader.AdvanceTo(value.End);
-            await WritePath.RunAsync(call, type == UntypedPut.Form ? new UntypedPut(table, key, Put) : Put(type), copy);
+            await WritePath.RunAsync(call, CreatePutOfCopy(call, table, key, copy, lease), copy);
             return;
-
-            Write Put(string? type) =>
-                lease != default
-                    ? new LeasedPut(table, key, copy, type, lease, call.Options.When)
-                    : new RowWrite(
-                        key,
-                        EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(copy), type, call.Options.When)
-                    );
         }
 
+        // The usual put is encoded straight from the request's buffers.
         var length = (int)value.Length;
         var transaction = EntryCodec.EncodePut(table, key, value, type, call.Options.When);
         call.Request.BodyReader.AdvanceTo(value.End);
@@ -140,6 +132,24 @@ internal static class WriteRow
             new RowWrite(key, transaction),
             transaction.AsMemory(transaction.Length - length)
         );
+    }
+
+    /// <summary>
+    /// Creates a put with a lease, or an untyped one. curl labels every body as a form, so that type counts as none. An
+    /// untyped put keeps the type of the existing row, and calls <c>PutAs</c> once that is known.
+    /// </summary>
+    private static Write CreatePutOfCopy(Call call, string table, byte[] key, byte[] value, LeaseChoice lease)
+    {
+        var sentType = call.Request.ContentType;
+        return sentType == UntypedPut.Form ? new UntypedPut(table, key, PutAs) : PutAs(sentType);
+
+        Write PutAs(string? type) =>
+            lease != default
+                ? new LeasedPut(table, key, value, type, lease, call.Options.When)
+                : new RowWrite(
+                    key,
+                    EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(value), type, call.Options.When)
+                );
     }
 
     private static async ValueTask PostValueAsync(Call call, string table, LeaseChoice lease)

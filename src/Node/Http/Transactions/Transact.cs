@@ -41,9 +41,14 @@ internal static class Transact
                 problem = Rejections.OfInput(fault);
             }
 
-            // Check the caller's rate limits, and whether there is memory for the rows that it may read.
+            // Check the caller's rate limits.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
-            problem ??= input!.HasReads ? call.RejectIfExpired() ?? Rejections.OfWaitingRows(call.Api) : null;
+            if (problem is null && input!.HasReads)
+            {
+                // Returning rows needs a token that has not expired meanwhile, and memory for the rows.
+                problem = call.RejectIfExpired() ?? Rejections.OfWaitingRows(call.Api);
+            }
+
             if (problem is not null)
             {
                 await call.RejectAsync(problem);
@@ -72,12 +77,12 @@ internal static class Transact
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        return
-            view is null
+        var wentThroughLog = view is null;
+        var mustWaitForMemory =
+            wentThroughLog
             && call.Api.Budgets.Responses.IsFull
-            && TransactionResults.BytesOfRows(result.Outcome) > MemoryBudget.MaxSmallSize
-            ? WriteWhenMemoryIsFreeAsync(call, result)
-            : WriteNowAsync(call, result, view);
+            && TransactionResults.BytesOfRows(result.Outcome) > MemoryBudget.MaxSmallSize;
+        return mustWaitForMemory ? WriteWhenMemoryIsFreeAsync(call, result) : WriteNowAsync(call, result, view);
     }
 
     /// <summary>
@@ -89,6 +94,7 @@ internal static class Transact
         var rowBytes = TransactionResults.BytesOfRows(result.Outcome);
         using (var waiting = budgets.WaitingRows.Open())
         {
+            // The rows are in memory already, so they count in the budget of waiting requests meanwhile.
             waiting.Resize(rowBytes);
 
             // The reservation is released at once, because the response reserves for itself, slice by slice.

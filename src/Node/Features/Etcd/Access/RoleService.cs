@@ -55,7 +55,8 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 call,
                 SystemTables.Roles,
                 request.Name,
-                static (_, current) => current is null ? Store(new RoleRow(Permissions: [])) : EtcdStatus.RoleExists,
+                static (_, current) =>
+                    current is null ? StoreRole(new RoleRow(Permissions: [])) : EtcdStatus.RoleExists,
                 response
             );
     }
@@ -77,32 +78,35 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             return new(EtcdStatus.PermissionMissing);
         }
 
-        var granted = Read(requested.Key, requested.RangeEnd, requested.PermType);
+        var granted = ToPermission(requested.Key, requested.RangeEnd, requested.PermType);
         // A permission must cover some key. End is null for a single key, and empty for a range without an upper bound.
-        var isEmpty = granted.End is { } end
+        var coversNoKey = granted.End is { } end
             ? end.Length > 0 && requested.Key.Span.SequenceCompareTo(end) >= 0
             : requested.Key.IsEmpty;
-        return isEmpty || !Enum.IsDefined(requested.PermType)
-            ? new(EtcdStatus.InvalidManagement)
-            : EditAsync(
-                call,
-                request.Name,
-                role => Store(role.With(granted)),
-                new AuthRoleGrantPermissionResponse { Header = headers.At(NoRevision) }
-            );
+        if (coversNoKey || !Enum.IsDefined(requested.PermType))
+        {
+            return new(EtcdStatus.InvalidManagement);
+        }
+
+        return EditAsync(
+            call,
+            request.Name,
+            role => StoreRole(role.With(granted)),
+            new AuthRoleGrantPermissionResponse { Header = headers.At(NoRevision) }
+        );
     }
 
     /// <summary>Revokes the role's permission for exactly these keys.</summary>
     public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthRoleRevokePermissionRequest request)
     {
         // Only the keys are compared, so the kind does not matter.
-        var revoked = Read(request.Key, request.RangeEnd, Kind.Readwrite);
+        var revoked = ToPermission(request.Key, request.RangeEnd, Kind.Readwrite);
         return EditAsync(
             call,
             request.Role,
             role =>
                 role.Permissions.Any(revoked.HasKeysOf)
-                    ? Store(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
+                    ? StoreRole(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
                     : EtcdStatus.PermissionNotGranted,
             new AuthRoleRevokePermissionResponse { Header = headers.At(NoRevision) }
         );
@@ -134,11 +138,13 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 {
                     // Rights ascend from Monitor over Read and Write to Admin. A built-in role that may read has one
                     // permission, for all keys: from the zero byte on, without an end.
-                    response.Perm.AddRange(
-                        right < Right.Read
-                            ? []
-                            : [ToMessage(new KeyPermission([0], End: [], Reads: true, Writes: right > Right.Read))]
-                    );
+                    if (right >= Right.Read)
+                    {
+                        response.Perm.Add(
+                            ToMessage(new KeyPermission([0], End: [], Reads: true, Writes: right > Right.Read))
+                        );
+                    }
+
                     return Reply.Of(response);
                 }
 
@@ -148,8 +154,13 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                     return EtcdStatus.PermissionDenied;
                 }
 
-                response.Perm.AddRange(row is null ? [] : RoleRow.Read(row.Value).Permissions.Select(ToMessage));
-                return row is null ? EtcdStatus.RoleNotFound : Reply.Of(response);
+                if (row is null)
+                {
+                    return EtcdStatus.RoleNotFound;
+                }
+
+                response.Perm.AddRange(RoleRow.Read(row.Value).Permissions.Select(ToMessage));
+                return Reply.Of(response);
             }
         );
 
@@ -159,14 +170,14 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
 
     /// <summary>The edit that stores a role, or rejects it if its row would be too long.</summary>
-    private static RowEdit Store(RoleRow role) =>
+    private static RowEdit StoreRole(RoleRow role) =>
         role.ToJson() is { Length: <= RoleRow.MaxRowLength } json ? new RowEdit(json) : _tooLong;
 
     /// <summary>
     /// Converts etcd's permission. Its empty end, for a single key, becomes null, and its zero byte, for no upper
     /// bound, becomes an empty end. <see cref="ToMessage"/> does the reverse.
     /// </summary>
-    private static KeyPermission Read(ByteString key, ByteString end, Kind kind) =>
+    private static KeyPermission ToPermission(ByteString key, ByteString end, Kind kind) =>
         new(
             key.ToByteArray(),
             end.IsEmpty ? null : KeyRanges.EndOf(end).ToArray(),

@@ -27,9 +27,12 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         "raftcluster: nodes require clients to authenticate when they are started with --admin-token-file"
     );
 
-    private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
+    private static readonly EtcdStatus _emptyPassword = new(
+        StatusCode.InvalidArgument,
+        "raftcluster: the password is empty"
+    );
 
-    private static readonly EtcdStatus _hashed = EtcdStatus.Unsupported(
+    private static readonly EtcdStatus _hashedPassword = EtcdStatus.Unsupported(
         "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself"
     );
 
@@ -64,7 +67,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         var isByCertificate = request.Options?.NoPassword == true;
         if (!isByCertificate && request.Password.Length == 0)
         {
-            return request.HashedPassword.Length > 0 ? _hashed : _empty;
+            return request.HashedPassword.Length > 0 ? _hashedPassword : _emptyPassword;
         }
 
         // A user who signs in by certificate gets a random password that is never revealed. A token stores only the
@@ -86,15 +89,22 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     }
 
     /// <summary>Returns a user's roles. Only an administrator may ask about another user.</summary>
-    public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
-        (call.Caller?.Name == request.Name ? null : call.CheckRight(Right.Admin))
-        ?? await rows.ReadAsync(
+    public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request)
+    {
+        var isOwnUser = call.Caller?.Name == request.Name;
+        if (!isOwnUser && call.CheckRight(Right.Admin) is { } denied)
+        {
+            return denied;
+        }
+
+        return await rows.ReadAsync(
             call,
             view =>
                 TokenRow.Find(view, request.Name) is { } user
                     ? Reply.Of(new AuthUserGetResponse { Header = NewHeader(), Roles = { RolesOf(user, view) } })
                     : EtcdStatus.UserNotFound
         );
+    }
 
     /// <summary>Lists the users.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, AuthUserListRequest request) =>
@@ -123,7 +133,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     {
         if (request.Password.Length == 0)
         {
-            return request.HashedPassword.Length > 0 ? _hashed : _empty;
+            return request.HashedPassword.Length > 0 ? _hashedPassword : _emptyPassword;
         }
 
         var (hash, salt) = await api.Passwords.HashAsync(request.Password, call.Deadline.Token);
@@ -175,9 +185,9 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         }
 
         // Every new user has the right to monitor, so it is listed only if the user has no defined role.
-        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(builtIn))
-            .Distinct()
-            .Order(StringComparer.Ordinal);
+        var omitsBuiltIn = user.Right == Right.Monitor && defined.Count > 0;
+        var roles = omitsBuiltIn ? defined : defined.Append(builtIn);
+        return roles.Distinct().Order(StringComparer.Ordinal);
     }
 
     private static RowEdit Grant(TokenRow user, string role, IRowReader view)
@@ -207,14 +217,17 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
         }
 
-        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two. A user that is
-        // limited to some keys (On) can't become an administrator.
-        return user.On.IsEmpty || right is not Right.Admin
-            ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
-            : new EtcdStatus(
+        // A user that is limited to some keys (On) can't become an administrator.
+        if (right == Right.Admin && !user.On.IsEmpty)
+        {
+            return new EtcdStatus(
                 StatusCode.FailedPrecondition,
                 $"raftcluster: the user is limited to some keys, and {role} covers all keys: create the token again"
             );
+        }
+
+        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
+        return RowEdit.Of(user with { Right = right > user.Right ? right : user.Right });
     }
 
     private static RowEdit Revoke(TokenRow user, string role)

@@ -7,10 +7,14 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 
 /// <summary>
 /// Finds the predecessor of each waiter for an etcd lock or election. A claim is the row that a contender writes, and
-/// claims are ordered by creation revision. Rows are not stored in that order, so this node's waiters for one name
-/// share a cache of it, rather than each reading all claims. New claims only join at the end and old ones only
-/// disappear, so a waiter waits for any older claim that is cached, and reads the range only if there is none.
+/// the claim with the lowest creation revision holds the name. Rows are not stored in that order, so finding a
+/// predecessor takes a scan of all claims. To avoid most scans, this node's waiters for one name share a cache.
 /// </summary>
+/// <remarks>
+/// New claims only join at the end, and old ones only disappear. So a waiter can wait for any older claim in the cache,
+/// and scans only if there is none. For example, claims were created at revisions 5, 7 and 9. The waiter of 5 scans,
+/// finds that it is first, and caches 7 and 9. When 5 is gone, the waiter of 7 knows without a scan that it is first.
+/// </remarks>
 /// <param name="read">Opens a view of the rows, which is never older than the one before.</param>
 /// <param name="reads">The threads on which a long scan continues, in time slices.</param>
 internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
@@ -75,7 +79,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             bool isComplete;
             lock (_gate)
             {
-                // The empty key sorts first, so this has only the claims that were created before the waiter's.
+                // Claims sort by revision and then by key. With an empty key, the upper bound lies before every claim
+                // of the waiter's own revision.
                 var older = queue.Cached.GetViewBetween(
                     new Entry(long.MinValue, ByteString.Empty),
                     new Entry(ownClaim.Created, ByteString.Empty)
@@ -103,7 +108,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             // Fill the cache, or remove the claim that is gone, and try again.
             if (predecessor is null)
             {
-                await ReadAsync(view, queue, ownClaim, aborted);
+                await FillCacheAsync(view, queue, ownClaim, aborted);
             }
             else
             {
@@ -124,34 +129,39 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// Reads the range, and caches the claim directly before the waiter's. If there is none, the waiter is first, and
     /// this caches the claims after it, so that the next waiters need no read.
     /// </summary>
-    private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
+    private async ValueTask FillCacheAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
     {
         // The revision up to which the cache will have all claims, if no predecessor is found.
-        var upTo = view.Position.Revision;
-        var max = CachedPerWaiter * queue.Waiters;
-        var newestFirst = new PriorityQueue<Entry, long>();
+        var completeUpTo = view.Position.Revision;
+        var maxCached = CachedPerWaiter * queue.Waiters;
+        // The newest claim leaves this queue first.
+        var laterClaims = new PriorityQueue<Entry, long>();
         var pace = new Pace(reads);
         Row? predecessor = null;
-        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), upTo))
+        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), completeUpTo))
         {
             Interlocked.Increment(ref _rowsRead);
             if (row.Created < ownClaim.Created)
             {
-                predecessor = row.Created > (predecessor?.Created ?? 0) ? row : predecessor;
+                // Of the older claims, the newest is the predecessor.
+                if (row.Created > (predecessor?.Created ?? 0))
+                {
+                    predecessor = row;
+                }
             }
-            else if (row.Created > ownClaim.Created && row.Created <= upTo && predecessor is null)
+            else if (row.Created > ownClaim.Created && row.Created <= completeUpTo && predecessor is null)
             {
-                newestFirst.Enqueue(EntryOf(row), -row.Created);
-                if (newestFirst.Count > max)
+                laterClaims.Enqueue(EntryOf(row), -row.Created);
+                if (laterClaims.Count > maxCached)
                 {
                     // Too many to cache: drop the newest. The cache is then complete only below its revision.
-                    upTo = Math.Min(upTo, newestFirst.Dequeue().Created - 1);
+                    completeUpTo = Math.Min(completeUpTo, laterClaims.Dequeue().Created - 1);
                 }
             }
             else if (row.Created == ownClaim.Created && !row.Key.Span.SequenceEqual(ownClaim.Key.Span))
             {
                 // One transaction created both claims. Later waiters must find this one with a read of their own.
-                upTo = ownClaim.Created;
+                completeUpTo = ownClaim.Created;
             }
 
             if (pace.ShouldYield)
@@ -170,8 +180,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                 return;
             }
 
-            queue.Cached.UnionWith(newestFirst.UnorderedItems.Select(static item => item.Element));
-            queue.CompleteUpTo = Math.Max(queue.CompleteUpTo, upTo);
+            queue.Cached.UnionWith(laterClaims.UnorderedItems.Select(static item => item.Element));
+            queue.CompleteUpTo = Math.Max(queue.CompleteUpTo, completeUpTo);
         }
     }
 

@@ -81,18 +81,18 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
 
         Claim? claim = null;
-        var holds = false;
+        var isAcquired = false;
         try
         {
             (claim, var rejection) = await WriteClaimAsync(call, name, lease, value);
             rejection ??= await WaitAsync(call, claim!, isImplicitLease) ?? CheckToken(call, claim!);
             call.Aborted.ThrowIfCancellationRequested();
-            holds = rejection is null;
-            return (holds ? claim : null, rejection);
+            isAcquired = rejection is null;
+            return (isAcquired ? claim : null, rejection);
         }
         finally
         {
-            if (!holds)
+            if (!isAcquired)
             {
                 await RemoveClaimAsync(call, claim, implicitLease: isImplicitLease ? lease : 0);
             }
@@ -114,6 +114,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
 
         using var rows = call.ReadRows();
+        // A real claim is a row on a lease whose key ends with that lease's id.
         var isClaim =
             key.Length is > 0 and <= FieldLimits.MaximumKeyLength
             && rows.Get(TableNames.KeyValue, key.Span, rows.Position.Revision) is { Lease: not 0 } row
@@ -178,13 +179,13 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// </summary>
     private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
     {
-        if (!call.TryRefreshCaller(out var now))
+        if (!call.TryRefreshCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }
 
         var key = TouchedKeys.Row(TableNames.KeyValue, claim.Key.Memory, writes: true);
-        return EtcdRejections.OfAny(now?.Require(key));
+        return EtcdRejections.OfAny(currentCaller?.Require(key));
     }
 
     private async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> WriteClaimAsync(
@@ -228,7 +229,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// implicit lease meanwhile, because the client does not know of it.
     /// </summary>
     /// <returns>Null once the claim holds the name; otherwise why it never will.</returns>
-    private async ValueTask<EtcdStatus?> WaitAsync(EtcdCall call, Claim claim, bool renews)
+    private async ValueTask<EtcdStatus?> WaitAsync(EtcdCall call, Claim claim, bool renewsLease)
     {
         var prefixLength = claim.Key.Span.LastIndexOf((byte)'/') + 1;
         // The queue is read from this node's rows, so wait until they have the claim.
@@ -254,13 +255,17 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
                 new WatchCreateRequest { Key = predecessor, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
                 revision + 1
             );
-            var next = gone.NextAsync(call.Aborted).AsTask();
-            while (renews && await Task.WhenAny(next, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != next)
+            var deletion = gone.NextAsync(call.Aborted).AsTask();
+            // An implicit lease is renewed each time the interval passes before the predecessor is deleted.
+            while (
+                renewsLease
+                && await Task.WhenAny(deletion, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != deletion
+            )
             {
                 await leases.RenewAsync(call, new LeaseKeepAliveRequest { ID = claim.Lease });
             }
 
-            await next;
+            await deletion;
             if (api.Feeds.IsStopping)
             {
                 return EtcdStatus.Stopped;
@@ -281,10 +286,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
                 claim.Created,
                 new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = claim.Key } }
             );
-            await call.StepAsync(
-                step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, delete), delete),
-                outlivesClient: true
-            );
+            _ = await TransactAsync(call, delete);
         }
 
         if (implicitLease != 0)

@@ -134,7 +134,11 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             while (!api.Feeds.IsStopping)
             {
                 var (key, revision, rejection) = await SendCurrentLeaderAsync(call, stream, request, budget);
-                rejection ??= key is null ? null : await FollowAsync(call, stream, key, revision, budget);
+                if (rejection is null && key is not null)
+                {
+                    rejection = await FollowAsync(call, stream, key, revision, budget);
+                }
+
                 if (rejection is not null)
                 {
                     return rejection;
@@ -184,14 +188,18 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         using var changes = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
         while (row is null && await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
-            row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
+            row = events.Find(static change => change.Type == Event.Types.EventType.Put)?.Kv;
         }
 
-        // The wait ends without events if their history was compacted or the node stops. The default result has no
-        // key and no rejection, so the caller starts over.
-        return row is null
-            ? default
-            : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await SendAsync(call, stream, row, row.ModRevision));
+        if (row is null)
+        {
+            // The wait has ended without events: their history was compacted, or the node stops. The caller starts
+            // over.
+            return (Key: null, Revision: 0, Rejection: null);
+        }
+
+        var key = ByteString.CopyFrom(row.Key.Span);
+        return (key, row.ModRevision, await SendAsync(call, stream, row, row.ModRevision));
     }
 
     /// <summary>

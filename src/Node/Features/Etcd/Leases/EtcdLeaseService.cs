@@ -72,23 +72,10 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             EntryCodec.EncodeTransaction(Transaction.Of(grant)),
             call
         );
+        // NotCapable means that some member is too old for this operation.
         if (rejection == EtcdStatus.NotCapable)
         {
-            // Some member runs an earlier version, which knows neither Id, IsLarge nor On. Retry without them, unless
-            // the client has chosen the id.
-            if (request.ID > 0)
-            {
-                return EtcdStatus.Unsupported(
-                    "raftcluster: a lease's ID can be chosen when all members run this version: "
-                        + "'raftctl status' shows them"
-                );
-            }
-
-            grant = new Operation.GrantLease(grant.TtlMs, Owner: null);
-            (outcome, rejection) = await proposals.ProposeAsync(
-                EntryCodec.EncodeTransaction(Transaction.Of(grant)),
-                call
-            );
+            (outcome, rejection) = await GrantInOldFormatAsync(call, request, grant.TtlMs);
         }
 
         return outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted granted] }
@@ -101,6 +88,29 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
                 }
             )
             : rejection!;
+    }
+
+    /// <summary>
+    /// Grants a lease while some member runs an earlier version, which knows neither <c>Id</c>, <c>IsLarge</c> nor
+    /// <c>On</c>. The grant omits them, so the client can't choose the id.
+    /// </summary>
+    private ValueTask<(Outcome? Outcome, EtcdStatus? Rejection)> GrantInOldFormatAsync(
+        EtcdCall call,
+        LeaseGrantRequest request,
+        long ttlMs
+    )
+    {
+        if (request.ID > 0)
+        {
+            var unsupported = EtcdStatus.Unsupported(
+                "raftcluster: a lease's ID can be chosen when all members run this version: "
+                    + "'raftctl status' shows them"
+            );
+            return ValueTask.FromResult<(Outcome?, EtcdStatus?)>((null, unsupported));
+        }
+
+        var grant = new Operation.GrantLease(ttlMs, Owner: null);
+        return proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
     }
 
     /// <summary>Ends a lease, and removes its rows.</summary>
@@ -116,13 +126,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
         // A lease with many rows must not share its log entry with other large removals, which the leader arranges.
         var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
-        var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
-        if (isLarge && rejection == EtcdStatus.NotCapable)
-        {
-            // With removesMany a follower forwards the complete etcd call, which a leader of version 0.1.0 rejects.
-            // Without it only the transaction is forwarded, which that leader accepts.
-            (outcome, rejection) = await proposals.ProposeAsync(end, call);
-        }
+        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(end, call, removesMany: isLarge);
 
         if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
         {

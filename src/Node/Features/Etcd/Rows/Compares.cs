@@ -16,65 +16,44 @@ internal static class Compares
     /// <summary>The conditions that together are equivalent to a comparison.</summary>
     public static IEnumerable<Condition> Conditions(Compare compare)
     {
+        var key = compare.Key.Memory;
         // The end is null for a comparison of one key. The cast is needed: a bare null would convert to an empty end,
         // which means no bound.
         var end = compare.RangeEnd.IsEmpty ? (ReadOnlyMemory<byte>?)null : KeyRanges.EndOf(compare.RangeEnd);
-        var comparison = ComparisonOf(compare.Result);
-        if (end is { IsEmpty: false } bound && compare.Key.Span.SequenceCompareTo(bound.Span) >= 0)
+        var isEmptyRange = end is { IsEmpty: false } bound && compare.Key.Span.SequenceCompareTo(bound.Span) >= 0;
+        if (isEmptyRange)
         {
-            // The range ends at or before its start, so it has no rows, and the result is that for a missing row. If
-            // that is true, no condition is needed. If it is false, emit two that contradict each other: the key must
-            // be missing (0), and must exist (1).
+            // The result is that for a missing row. If that is true, no condition is needed. If it is false, two
+            // conditions that contradict each other express that.
             if (!Holds(compare, row: null))
             {
-                yield return Condition.OnNumber(
-                    TableNames.KeyValue,
-                    compare.Key.Memory,
-                    ConditionSubject.Exists,
-                    Comparison.Equal,
-                    0
-                );
-                yield return Condition.OnNumber(
-                    TableNames.KeyValue,
-                    compare.Key.Memory,
-                    ConditionSubject.Exists,
-                    Comparison.Equal,
-                    1
-                );
+                yield return OnExistence(key, exists: false);
+                yield return OnExistence(key, exists: true);
             }
 
             yield break;
         }
 
-        if (compare.Target != Target.Value)
-        {
-            yield return Condition.OnNumber(
-                TableNames.KeyValue,
-                compare.Key.Memory,
-                SubjectOf(compare.Target),
-                comparison,
-                NumberOf(compare)
-            ) with
-            {
-                End = end,
-            };
-            yield break;
-        }
-
-        yield return Condition.OnValue(TableNames.KeyValue, compare.Key.Memory, comparison, compare.Value.Memory) with
+        var comparison = ComparisonOf(compare.Result);
+        var condition =
+            compare.Target == Target.Value
+                ? Condition.OnValue(TableNames.KeyValue, key, comparison, compare.Value.Memory)
+                : Condition.OnNumber(
+                    TableNames.KeyValue,
+                    key,
+                    SubjectOf(compare.Target),
+                    comparison,
+                    NumberOf(compare)
+                );
+        yield return condition with
         {
             End = end,
         };
-        if (compare.Result == Result.NotEqual)
+
+        if (compare.Target == Target.Value && compare.Result == Result.NotEqual)
         {
             // In etcd, "value is not equal" is false for a missing row, so the row must also exist.
-            yield return Condition.OnNumber(
-                TableNames.KeyValue,
-                compare.Key.Memory,
-                ConditionSubject.Exists,
-                Comparison.Equal,
-                1
-            ) with
+            yield return OnExistence(key, exists: true) with
             {
                 End = end,
             };
@@ -103,10 +82,10 @@ internal static class Compares
             return Holds(compare, rows.Get(TableNames.KeyValue, compare.Key.Span, revision));
         }
 
-        var isAny = false;
+        var hasRows = false;
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(compare.Key, compare.RangeEnd), revision))
         {
-            isAny = true;
+            hasRows = true;
             if (!Holds(compare, row))
             {
                 return false;
@@ -119,21 +98,27 @@ internal static class Compares
         }
 
         // A range without rows is compared like a missing row.
-        return isAny || Holds(compare, row: null);
+        return hasRows || Holds(compare, row: null);
     }
 
     /// <summary>
     /// Evaluates a comparison for one row. For a missing row (null), every comparison of the value is false, and all
     /// numbers are 0.
     /// </summary>
-    private static bool Holds(Compare compare, Row? row) =>
-        compare.Target == Target.Value
-            ? row is not null
-                && Comparisons.Holds(row.Value.Span.SequenceCompareTo(compare.Value.Span), ComparisonOf(compare.Result))
-            : Comparisons.Holds(
-                NumberOf(compare.Target, row).CompareTo(NumberOf(compare)),
-                ComparisonOf(compare.Result)
-            );
+    private static bool Holds(Compare compare, Row? row)
+    {
+        var comparison = ComparisonOf(compare.Result);
+        if (compare.Target == Target.Value)
+        {
+            return row is not null
+                && Comparisons.Holds(row.Value.Span.SequenceCompareTo(compare.Value.Span), comparison);
+        }
+
+        return Comparisons.Holds(NumberOf(compare.Target, row).CompareTo(NumberOf(compare)), comparison);
+    }
+
+    private static Condition OnExistence(ReadOnlyMemory<byte> key, bool exists) =>
+        Condition.OnNumber(TableNames.KeyValue, key, ConditionSubject.Exists, Comparison.Equal, exists ? 1 : 0);
 
     private static long NumberOf(Target target, Row? row) =>
         (target, row) switch

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 internal sealed class HistoryReads
 {
     /// <summary>The operations that read at the transaction's own revision.</summary>
-    private readonly HashSet<RequestOp> _after = new(ReferenceEqualityComparer.Instance);
+    private readonly HashSet<RequestOp> _readsAfterWrites = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>Chooses the revision for each read.</summary>
     /// <returns>
@@ -45,7 +45,7 @@ internal sealed class HistoryReads
         };
 
     /// <summary>Whether an operation must see the rows after the transaction, rather than before it.</summary>
-    public bool IsAfter(RequestOp operation) => _after.Contains(operation);
+    public bool IsAfter(RequestOp operation) => _readsAfterWrites.Contains(operation);
 
     private static IEnumerable<KeyRange> WritesOf(RequestOp operation) =>
         operation switch
@@ -79,18 +79,22 @@ internal sealed class HistoryReads
                 continue;
             }
 
-            var read = KeyRanges.Of(range.Key, range.RangeEnd);
-            // A read that follows a write of its keys needs the new revision, which is wrong if they are written again
-            // later.
-            if (before.Any(keys => KeyRanges.Overlap(keys, read)))
+            var readKeys = KeyRanges.Of(range.Key, range.RangeEnd);
+            var followsWrite = before.Any(keys => KeyRanges.Overlap(keys, readKeys));
+            if (!followsWrite)
             {
-                if (after.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, read)))
-                {
-                    return false;
-                }
-
-                _after.Add(branch[at]);
+                // The revision before the transaction has what this read must see.
+                continue;
             }
+
+            // The transaction's own revision has it, unless this operation or a later one writes the keys again.
+            var isWrittenAgain = after.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, readKeys));
+            if (isWrittenAgain)
+            {
+                return false;
+            }
+
+            _readsAfterWrites.Add(branch[at]);
         }
 
         return true;

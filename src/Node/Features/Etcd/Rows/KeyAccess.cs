@@ -14,48 +14,45 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 internal static class KeyAccess
 {
     /// <summary>Why the caller may not put this key; null when it may.</summary>
-    public static EtcdStatus? Check(EtcdCall call, PutRequest put) => EtcdRejections.OfAny(Of(call, put));
+    public static EtcdStatus? Check(EtcdCall call, PutRequest put) => EtcdRejections.OfAny(FindProblem(call, put));
 
     /// <summary>Why the caller may not delete these keys; null when it may.</summary>
-    public static EtcdStatus? Check(EtcdCall call, DeleteRangeRequest delete) => EtcdRejections.OfAny(Of(call, delete));
+    public static EtcdStatus? Check(EtcdCall call, DeleteRangeRequest delete) =>
+        EtcdRejections.OfAny(FindProblem(call, delete));
 
     /// <summary>Why the caller may not do some part of a transaction, in any branch; null when it may.</summary>
     public static EtcdStatus? Check(EtcdCall call, TxnRequest request) =>
-        call.Caller is null or { Right: Right.Admin } ? null : EtcdRejections.OfAny(Of(call, request));
+        call.Caller is null or { Right: Right.Admin } ? null : EtcdRejections.OfAny(FindProblem(call, request));
 
-    private static Problem? Of(EtcdCall call, TxnRequest request) =>
-        request
-            .Compare.Select(compare => OfRead(call, compare.Key, compare.RangeEnd))
-            .Concat(
-                request
-                    .Success.Concat(request.Failure)
-                    .Select(operation =>
-                        operation.RequestCase switch
-                        {
-                            RequestOp.RequestOneofCase.RequestRange => OfRead(
-                                call,
-                                operation.RequestRange.Key,
-                                operation.RequestRange.RangeEnd
-                            ),
-                            RequestOp.RequestOneofCase.RequestPut => Of(call, operation.RequestPut),
-                            RequestOp.RequestOneofCase.RequestDeleteRange => Of(call, operation.RequestDeleteRange),
-                            // The remaining kind is a nested transaction.
-                            _ => Of(call, operation.RequestTxn),
-                        }
-                    )
-            )
-            .FirstOrDefault(static problem => problem is not null);
+    private static Problem? FindProblem(EtcdCall call, TxnRequest request)
+    {
+        var compareProblems = request.Compare.Select(compare => FindReadProblem(call, compare.Key, compare.RangeEnd));
+        var operationProblems = request
+            .Success.Concat(request.Failure)
+            .Select(operation => FindProblem(call, operation));
+        return compareProblems.Concat(operationProblems).FirstOrDefault(static problem => problem is not null);
+    }
+
+    private static Problem? FindProblem(EtcdCall call, RequestOp operation) =>
+        operation switch
+        {
+            { RequestRange: { } range } => FindReadProblem(call, range.Key, range.RangeEnd),
+            { RequestPut: { } put } => FindProblem(call, put),
+            { RequestDeleteRange: { } delete } => FindProblem(call, delete),
+            // The remaining kind is a nested transaction.
+            _ => FindProblem(call, operation.RequestTxn),
+        };
 
     /// <summary>Checks the write and its lease. Returning the previous value needs the right to read as well.</summary>
-    private static Problem? Of(EtcdCall call, PutRequest put) =>
+    private static Problem? FindProblem(EtcdCall call, PutRequest put) =>
         RequestAccess.CheckOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
-        ?? (put.PrevKv ? OfRead(call, put.Key, ByteString.Empty) : null);
+        ?? (put.PrevKv ? FindReadProblem(call, put.Key, ByteString.Empty) : null);
 
-    private static Problem? Of(EtcdCall call, DeleteRangeRequest delete) =>
+    private static Problem? FindProblem(EtcdCall call, DeleteRangeRequest delete) =>
         RequestAccess.CheckOverwrite(call, Keys(delete.Key, delete.RangeEnd, writes: true), lease: 0)
-        ?? (delete.PrevKv ? OfRead(call, delete.Key, delete.RangeEnd) : null);
+        ?? (delete.PrevKv ? FindReadProblem(call, delete.Key, delete.RangeEnd) : null);
 
-    private static Problem? OfRead(EtcdCall call, ByteString key, ByteString end) =>
+    private static Problem? FindReadProblem(EtcdCall call, ByteString key, ByteString end) =>
         RequestAccess.CheckKeys(call, Keys(key, end, writes: false));
 
     /// <summary>In etcd's requests, an empty range end means the single key.</summary>

@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>
 /// The methods <c>Put</c>, <c>DeleteRange</c> and <c>Compact</c> of etcd's <c>KV</c> service. etcd's keys are the rows
-/// of the table <c>kv</c>.
+/// of the table <c>kv</c>. With <c>PrevKv</c>, a write returns the rows that it replaces. If they are too large
+/// for its log entry, the write is proposed again without that read, and they are read from history afterwards.
 /// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
@@ -56,12 +57,12 @@ internal sealed class KeyValueService(
             );
             var (written, rejected) = await proposals.ProposeAsync(put, call);
             return written is null
-                ? Explain(rejected!, request.Key.Length)
+                ? ExplainLongKey(rejected!, request.Key.Length)
                 : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
         }
 
         var operation = new RequestOp { RequestPut = request };
-        var transaction = PlanOf(operation);
+        var transaction = ToTransaction(operation);
 
         // One row never exceeds the limit on a write's work, so the result is ignored. But a write that rewrites or
         // returns a long row must wait for a permit.
@@ -83,16 +84,15 @@ internal sealed class KeyValueService(
 
         return rejection!.ExceedsEntryLimit
             ? await WriteLargeAsync(call, operation, rejection)
-            : Explain(rejection, request.Key.Length);
+            : ExplainLongKey(rejection, request.Key.Length);
     }
 
     /// <summary>Removes a key or a range.</summary>
     public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
-        if (
-            (TransactionCheck.Check(request) ?? KeyAccess.Check(call, request) ?? AdmitRead(call, request.PrevKv)) is
-            { } error
-        )
+        var error =
+            TransactionCheck.Check(request) ?? KeyAccess.Check(call, request) ?? AdmitRead(call, request.PrevKv);
+        if (error is not null)
         {
             return error;
         }
@@ -100,14 +100,14 @@ internal sealed class KeyValueService(
         var isRange = !request.RangeEnd.IsEmpty;
         if (isRange && !request.PrevKv)
         {
-            return await RemoveAsync(call, request);
+            return await DeleteRangeWithoutValuesAsync(call, request);
         }
 
         // This deletes one key, or returns the previous values. The state machine rejects more than 4 MiB of those, so
         // this entry never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(
-            EntryCodec.EncodeTransaction(PlanOf(operation)),
+            EntryCodec.EncodeTransaction(ToTransaction(operation)),
             call,
             removesMany: isRange
         );
@@ -124,7 +124,9 @@ internal sealed class KeyValueService(
         }
 
         // The previous values are too large for a log entry, so they are read separately.
-        return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, rejection);
+        return isRange
+            ? await DeleteRangeThenReadValuesAsync(call, operation)
+            : await WriteLargeAsync(call, operation, rejection);
     }
 
     /// <summary>Compacts history.</summary>
@@ -168,7 +170,7 @@ internal sealed class KeyValueService(
     /// <summary>
     /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
     /// </summary>
-    private static EtcdStatus Explain(EtcdStatus rejection, int keyLength) =>
+    private static EtcdStatus ExplainLongKey(EtcdStatus rejection, int keyLength) =>
         rejection == EtcdStatus.NotCapable && keyLength > FieldLimits.MaximumKeyLength
             ? EtcdStatus.Unsupported(
                 $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members "
@@ -183,11 +185,11 @@ internal sealed class KeyValueService(
     private static EtcdStatus? AdmitRead(EtcdCall call, bool returnsRows) =>
         returnsRows ? call.AdmitTransaction(operations: 1, writeBytes: 0, reads: true) : null;
 
-    private static Transaction PlanOf(RequestOp operation) =>
+    private static Transaction ToTransaction(RequestOp operation) =>
         new(Requires: [], If: [], Then: new TransactionPlan([operation], withReads: true).Operations, Else: []);
 
     /// <summary>Removes a range as the HTTP API does.</summary>
-    private async ValueTask<Reply> RemoveAsync(EtcdCall call, DeleteRangeRequest request)
+    private async ValueTask<Reply> DeleteRangeWithoutValuesAsync(EtcdCall call, DeleteRangeRequest request)
     {
         var keys = KeyRanges.Of(request.Key, request.RangeEnd);
         // This delete reveals nothing about the rows, so the caller's rights to write are enough.
@@ -201,12 +203,15 @@ internal sealed class KeyValueService(
         }
 
         var status = proposals.StatusOf(call, call.Result);
-        if (status != EtcdStatus.NotCapable)
-        {
-            return status;
-        }
+        return status == EtcdStatus.NotCapable ? await DeleteRangeOnOldLeaderAsync(call, keys) : status;
+    }
 
-        // The leader runs version 0.1.0, which accepts no forwarded etcd calls. So send it the delete as a proposal.
+    /// <summary>
+    /// A leader of version 0.1.0 rejects forwarded etcd calls with <c>NotCapable</c>, so it gets the delete as a
+    /// proposal.
+    /// </summary>
+    private async ValueTask<Reply> DeleteRangeOnOldLeaderAsync(EtcdCall call, KeyRange keys)
+    {
         var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)),
             call
@@ -217,18 +222,19 @@ internal sealed class KeyValueService(
     }
 
     /// <summary>Removes a range, and then reads its previous values from the history.</summary>
-    private async ValueTask<Reply> RemoveLargeAsync(EtcdCall call, RequestOp operation)
+    private async ValueTask<Reply> DeleteRangeThenReadValuesAsync(EtcdCall call, RequestOp operation)
     {
         // Reserve the memory for the values first, because the request can't be rejected after the delete.
         var reply =
-            await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
-            ?? await RemoveAsync(call, operation.RequestDeleteRange);
+            await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, allReads: true)
+            ?? await DeleteRangeWithoutValuesAsync(call, operation.RequestDeleteRange);
         // There is nothing to read if the delete failed or removed no rows, or the reply has the values already.
         if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } response)
         {
             return reply;
         }
 
+        // Read the same range at the revision before the delete.
         var range = HistoryReads.RangeOf(operation)!;
         range.Revision = response.Header.Revision - 1;
         var isComplete = await transactions.CompleteAsync(

@@ -14,14 +14,21 @@ internal static class TransactionCheck
     /// Validates a transaction; null if it is valid. It checks each operation, then their total number, and last that
     /// neither branch writes a key twice.
     /// </summary>
-    public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
-        Check(request, options.EtcdMaxOperations, options)
-        ?? (CountOf(request) > EtcdLimits.MaxNestedOperations ? EtcdStatus.TooManyOperations : null)
-        ?? (
-            WriteSet.Of(request.Success) is null || WriteSet.Of(request.Failure) is null
-                ? EtcdStatus.DuplicateKey
-                : null
-        );
+    public static EtcdStatus? Check(TxnRequest request, NodeOptions options)
+    {
+        if (Check(request, options.EtcdMaxOperations, options) is { } error)
+        {
+            return error;
+        }
+
+        if (CountOf(request) > EtcdLimits.MaxNestedOperations)
+        {
+            return EtcdStatus.TooManyOperations;
+        }
+
+        var writesKeyTwice = WriteSet.Of(request.Success) is null || WriteSet.Of(request.Failure) is null;
+        return writesKeyTwice ? EtcdStatus.DuplicateKey : null;
+    }
 
     /// <summary>Validates a put; null if it is valid.</summary>
     public static EtcdStatus? Check(PutRequest request, NodeOptions options)
@@ -66,8 +73,8 @@ internal static class TransactionCheck
     private static bool IsTooLong(ByteString key) => key.Length > FieldLimits.MaximumLongKeyLength;
 
     /// <summary>
-    /// Whether a value exceeds the node's limit for values. That limit's default is lower than what etcd accepts, and
-    /// etcd's clients rely on that. So it applies here only if the operator has changed it.
+    /// Whether a value exceeds the node's limit for values. The limit applies here only if the operator has changed it,
+    /// because its default is lower than etcd's, and etcd's clients expect their longer values to be accepted.
     /// </summary>
     private static bool IsTooLong(ByteString value, NodeOptions options) =>
         value.Length > options.MaxValue && options.MaxValue != NodeOptions.DefaultMaxValue;

@@ -18,17 +18,19 @@ internal sealed class TransactionResponseBuilder
     private readonly HistoryReads? _historyReads;
 
     // The revisions before and after the transaction, and the one that the next operation's header gets.
-    private readonly long _before;
-    private readonly long _after;
-    private long _revision;
+    private readonly long _revisionBefore;
+    private readonly long _revisionAfter;
+    private long _headerRevision;
 
     /// <param name="outcome">What the transaction did.</param>
     /// <param name="historyReads">The plan for reading from history, if the log entry had no reads.</param>
     public TransactionResponseBuilder(Outcome.Transacted outcome, HistoryReads? historyReads)
     {
         _historyReads = historyReads;
-        _after = outcome.Revision;
-        _revision = _before = outcome.Results.Any(HasChanged) ? _after - 1 : _after;
+        _revisionAfter = outcome.Revision;
+        // A transaction that has changed nothing has made no new revision.
+        _revisionBefore = outcome.Results.Any(HasChanged) ? _revisionAfter - 1 : _revisionAfter;
+        _headerRevision = _revisionBefore;
     }
 
     /// <summary>The reads that must still be served from history; null if there are none.</summary>
@@ -105,10 +107,10 @@ internal sealed class TransactionResponseBuilder
         // A request's write is its last result. A nested transaction (Chosen) raises the revision in its own steps.
         if (results.Length > 0 && results[^1] is not OperationResult.Chosen && HasChanged(results[^1]))
         {
-            _revision = _after;
+            _headerRevision = _revisionAfter;
         }
 
-        var header = new ResponseHeader { Revision = _revision };
+        var header = new ResponseHeader { Revision = _headerRevision };
         switch (step.Request.RequestCase)
         {
             case RequestOp.RequestOneofCase.RequestRange:
@@ -139,30 +141,29 @@ internal sealed class TransactionResponseBuilder
         // The read names no revision, so the plan says whether it must see the transaction's writes.
         if (range.Revision <= 0)
         {
-            range.Revision = _historyReads!.IsAfter(operation) ? _after : _before;
+            range.Revision = _historyReads!.IsAfter(operation) ? _revisionAfter : _revisionBefore;
         }
 
-        (PendingReads ??= []).Add(
-            new PendingRead(
-                range,
-                read =>
-                {
-                    if (response.ResponseRange is { } placeholder)
-                    {
-                        read.Header = placeholder.Header;
-                        response.ResponseRange = read;
-                    }
-                    else if (response.ResponsePut is { } put)
-                    {
-                        put.PrevKv = read.Kvs.FirstOrDefault();
-                    }
-                    else
-                    {
-                        response.ResponseDeleteRange.PrevKvs.AddRange(read.Kvs);
-                    }
-                }
-            )
-        );
+        PendingReads ??= [];
+        PendingReads.Add(new PendingRead(range, read => FillResponse(response, read)));
+    }
+
+    /// <summary>Puts the rows of a deferred read into its operation's response.</summary>
+    private static void FillResponse(ResponseOp response, RangeResponse read)
+    {
+        if (response.ResponseRange is { } placeholder)
+        {
+            read.Header = placeholder.Header;
+            response.ResponseRange = read;
+        }
+        else if (response.ResponsePut is { } put)
+        {
+            put.PrevKv = read.Kvs.FirstOrDefault();
+        }
+        else
+        {
+            response.ResponseDeleteRange.PrevKvs.AddRange(read.Kvs);
+        }
     }
 
     private static RangeResponse Build(RangeRequest range, ReadOnlySpan<OperationResult> results)
@@ -173,15 +174,15 @@ internal sealed class TransactionResponseBuilder
             return new RangeResponse();
         }
 
-        // A count without rows comes from a count-only read. A read with a limit has a second result, with the number
-        // of all rows in the range.
-        return results[0] is OperationResult.Ranged { Rows.IsEmpty: true, Count: > 0 } counted
-            ? new RangeResponse { Count = counted.Count }
-            : RangeResponses.Of(
-                range,
-                RowsOf(results[0]),
-                results.Length > 1 ? ((OperationResult.Ranged)results[1]).Count : null
-            );
+        // A count without rows comes from a count-only read.
+        if (results[0] is OperationResult.Ranged { Rows.IsEmpty: true, Count: > 0 } counted)
+        {
+            return new RangeResponse { Count = counted.Count };
+        }
+
+        // A read with a limit has a second result, with the number of all rows in the range.
+        long? totalCount = results.Length > 1 ? ((OperationResult.Ranged)results[1]).Count : null;
+        return RangeResponses.Of(range, RowsOf(results[0]), totalCount);
     }
 
     private static bool HasChanged(OperationResult result) =>

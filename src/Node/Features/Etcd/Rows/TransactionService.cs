@@ -44,24 +44,6 @@ internal sealed class TransactionService(
         }
 
         return TransactAsync(call, request);
-
-        // Only one branch runs, so the longest of the three lists counts.
-        static int CountOperations(TxnRequest request) =>
-            Math.Max(request.Compare.Count, Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf)));
-
-        static bool ReturnsRows(RequestOp operation) =>
-            operation
-                is { RequestRange: not null }
-                    or { RequestPut.PrevKv: true }
-                    or { RequestDeleteRange.PrevKv: true };
-
-        static bool HasCompares(TxnRequest request) =>
-            request.Compare.Count > 0
-            || request
-                .Success.Concat(request.Failure)
-                .Any(static one => one.RequestTxn is { } inner && HasCompares(inner));
-
-        static int CountOf(RequestOp operation) => operation.RequestTxn is { } inner ? CountOperations(inner) : 1;
     }
 
     /// <summary>Validates and runs a transaction.</summary>
@@ -99,9 +81,9 @@ internal sealed class TransactionService(
         }
 
         // Reads of old revisions are served from history after the write, so their memory is reserved before it.
-        if (readsOldRevisions && await ReserveAsync(call, request, all: false) is { } missing)
+        if (readsOldRevisions && await ReserveAsync(call, request, allReads: false) is { } rejection)
         {
-            return missing;
+            return rejection;
         }
 
         var reply = await WriteAsync(call, request, historyReads: null);
@@ -121,7 +103,7 @@ internal sealed class TransactionService(
             return rejection;
         }
 
-        return await ReserveAsync(call, request, all: true) ?? await WriteAsync(call, request, historyReads);
+        return await ReserveAsync(call, request, allReads: true) ?? await WriteAsync(call, request, historyReads);
     }
 
     /// <summary>
@@ -130,8 +112,8 @@ internal sealed class TransactionService(
     /// </summary>
     /// <param name="call">The request.</param>
     /// <param name="request">The transaction.</param>
-    /// <param name="all">Whether all reads follow the write, and not only those of older revisions.</param>
-    public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool all)
+    /// <param name="allReads">Whether all reads follow the write, and not only those of older revisions.</param>
+    public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool allReads)
     {
         if (await reads.ConfirmAsync(call) is { } syncError)
         {
@@ -148,7 +130,7 @@ internal sealed class TransactionService(
         var rejection = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
         {
-            if (rejection is null && range is not null && (all || range.Revision > 0))
+            if (rejection is null && range is not null && (allReads || range.Revision > 0))
             {
                 rejection = await RangeResponses.ReadAsync(new RangeResponse(), rows, range, call, pace);
             }
@@ -187,6 +169,24 @@ internal sealed class TransactionService(
     }
 
     /// <summary>
+    /// The operations that count against the rate limit. Only one branch runs, so the longest list counts.
+    /// </summary>
+    private static int CountOperations(TxnRequest request) =>
+        Math.Max(request.Compare.Count, Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf)));
+
+    private static int CountOf(RequestOp operation) => operation.RequestTxn is { } inner ? CountOperations(inner) : 1;
+
+    /// <summary>Whether an operation is a read, or a write that returns the rows that it replaces.</summary>
+    private static bool ReturnsRows(RequestOp operation) =>
+        operation is { RequestRange: not null } or { RequestPut.PrevKv: true } or { RequestDeleteRange.PrevKv: true };
+
+    private static bool HasCompares(TxnRequest request) =>
+        request.Compare.Count > 0
+        || request
+            .Success.Concat(request.Failure)
+            .Any(static operation => operation.RequestTxn is { } inner && HasCompares(inner));
+
+    /// <summary>
     /// Proposes the transaction. With <paramref name="historyReads"/>, the entry has no reads, and they are served from
     /// history afterwards.
     /// </summary>
@@ -205,6 +205,7 @@ internal sealed class TransactionService(
             return EtcdStatus.TooManyOperations;
         }
 
+        // One entry may touch only so many rows, because all other writes wait while it is applied.
         if (await WriteWorkLimits.CheckAsync(call, [planned], call.Deadline) is { } workProblem)
         {
             // ExceedsEntryLimit makes the caller retry without the reads. That helps only if there are any, because the
@@ -214,15 +215,15 @@ internal sealed class TransactionService(
             return status.ExceedsEntryLimit && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
         }
 
-        // With removesMany the leader checks the amount of work again, because this node may lack the rows.
+        // This node may lag, and so underestimate the work on ranges. With removesMany the leader checks it again.
         var removesMany = TransactionWork.ScansRanges(planned);
         var transaction = EntryCodec.EncodeTransaction(planned);
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
         if (outcome is not Outcome.Transacted transacted)
         {
-            // If several things are wrong, report the same error as etcd would.
-            var isOfPut = rejection == EtcdStatus.KeyNotFound || rejection == EtcdStatus.LeaseNotFound;
-            return (isOfPut ? await FindErrorAsync(call, request) : null) ?? rejection!;
+            // A put has failed. If several things are wrong, report the one that etcd would find first.
+            var hasPutFailed = rejection == EtcdStatus.KeyNotFound || rejection == EtcdStatus.LeaseNotFound;
+            return (hasPutFailed ? await FindErrorAsync(call, request) : null) ?? rejection!;
         }
 
         var builder = new TransactionResponseBuilder(transacted, historyReads);

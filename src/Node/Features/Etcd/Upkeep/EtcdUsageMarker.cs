@@ -4,8 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd.Upkeep;
 
 /// <summary>
-/// Records in the cluster that etcd's clients use it. A restore or recovery then raises the revision, so that those
-/// clients never see it go back.
+/// Records in the cluster, as a replicated note (the marker), that etcd's clients use it. A restore or recovery that
+/// finds the marker raises the revision, so that those clients never see it go back.
 /// </summary>
 /// <param name="api">The node's services.</param>
 internal sealed class EtcdUsageMarker(NodeServices api)

@@ -76,6 +76,12 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep(events, HasMore: step != FeedStep.AtEnd);
         }
 
+        return RewindToFailedRevision(cursor, events);
+    }
+
+    /// <summary>Ends a read in which the events of one revision could not be built.</summary>
+    private WatchStep RewindToFailedRevision(ChangeCursor cursor, List<Event> events)
+    {
         // Drop the events of the failed revision, and move the cursor back to it. If earlier revisions have events,
         // send them first: that frees their memory for the retry.
         _ = events.RemoveAll(watchEvent => watchEvent.Kv.ModRevision == _failedRevision);
@@ -85,20 +91,29 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep(events, HasMore: true);
         }
 
-        // If memory is only short for now, the caller retries. Otherwise report "compacted", which makes the client
-        // read the rows again: that is the only way past this revision.
-        var isBusy = _rejection == EtcdStatus.TooManyRequests;
-        return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedRevision + 1, _rejection);
+        // Memory is only short for now, so the caller retries.
+        if (_rejection == EtcdStatus.TooManyRequests)
+        {
+            return new WatchStep([], HasMore: true, Rejection: _rejection);
+        }
+
+        // The revision can never be sent. Reporting it as compacted makes the client read the rows again, which is the
+        // only way past it.
+        return new WatchStep([], HasMore: false, Compacted: _failedRevision + 1, _rejection);
     }
 
     /// <summary>Converts a change into an event, if the watch wants it.</summary>
     /// <returns>False to end this read inside the revision: after a failure, or when a fragment is full.</returns>
     public bool Receive(IChangeIterator change)
     {
-        // Stop after a failure, but continue past a change that the watch does not want.
-        if (_failedRevision > 0 || !_watch.Wants(change))
+        if (_failedRevision > 0)
         {
-            return _failedRevision == 0;
+            return false;
+        }
+
+        if (!_watch.Wants(change))
+        {
+            return true;
         }
 
         var before = _watch.WantsPrevious ? change.ReadBefore() : null;

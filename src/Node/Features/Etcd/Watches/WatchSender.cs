@@ -28,18 +28,21 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
             WatchResponse? response = null;
             var size = 0L;
             WatchStep step;
+            // A read may stop inside a large revision (IsInsideTransaction). The loop then reads on to its end.
             do
             {
                 step = await _events.ReadAsync(watch, stop);
                 foreach (var watchEvent in step.Events)
                 {
-                    // The extra byte is the field's tag. Without fragments, no length counts, so nothing is split.
+                    // The extra byte is the field's tag. Without fragments the length is left at 0, so nothing is
+                    // split.
                     var length = watch.AllowsFragments ? CodedOutputStream.ComputeMessageSize(watchEvent) + 1 : 0;
                     if (response is not null && size + length > EtcdLimits.MaxFragmentLength)
                     {
                         // The message is full. It is a fragment if its last revision continues in the next one.
-                        response.Fragment = watchEvent.Kv.ModRevision == response.Events[^1].Kv.ModRevision;
-                        response.Header = headers.At(response.Events[^1].Kv.ModRevision);
+                        var lastRevision = response.Events[^1].Kv.ModRevision;
+                        response.Fragment = watchEvent.Kv.ModRevision == lastRevision;
+                        response.Header = headers.At(lastRevision);
                         await WriteAsync(response);
                         response = null;
                         size = 0;
@@ -49,9 +52,9 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                     response.Events.Add(watchEvent);
                     size += length;
                 }
-            } while (watch.Cursor.IsInsideTransaction && !MustEnd(step));
+            } while (watch.Cursor.IsInsideTransaction && !IsCompacted(step));
 
-            if (response is not null && !MustEnd(step))
+            if (response is not null && !IsCompacted(step))
             {
                 // The header names the last revision that was read completely.
                 response.Header = headers.At(watch.Cursor.Next - 1);
@@ -67,7 +70,7 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
     }
 
     /// <summary>Whether the watch can't continue. The caller then cancels it as compacted.</summary>
-    private static bool MustEnd(WatchStep step) => step.Compacted != 0;
+    private static bool IsCompacted(WatchStep step) => step.Compacted != 0;
 
     private ValueTask WriteAsync(WatchResponse response)
     {

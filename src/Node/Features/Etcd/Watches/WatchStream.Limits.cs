@@ -4,13 +4,15 @@ using RaftCluster.Node.Features.Etcd.Wire;
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
 /// <content>
-/// Counts the watches against their caller's limits. Each open watch takes a slot of the caller's limit on open
-/// requests. The stream itself has taken one, which covers one watch: three watches need two further slots.
+/// A watch stream is one call of etcd's <c>Watch</c> method, and carries any number of watches (<c>_watches</c>). This
+/// part counts them against their caller's limits, which <c>call.Account</c> tracks. Each open watch takes a slot of
+/// the caller's limit on open requests. The stream itself has taken one, which covers one watch: three watches need two
+/// extra slots.
 /// </content>
 internal sealed partial class WatchStream
 {
-    /// <summary>How many slots of <see cref="Limit.Open"/> the further watches hold.</summary>
-    private int _slots;
+    /// <summary>How many slots of <see cref="Limit.Open"/> the stream holds besides its own.</summary>
+    private int _extraSlots;
 
     /// <summary>
     /// Whether the first watch was created. That one is free, because opening the stream already counted as a request.
@@ -43,16 +45,18 @@ internal sealed partial class WatchStream
             return EtcdStatus.TooManyRequests.Text;
         }
 
-        _slots += usesStreamSlot ? 0 : 1;
+        _extraSlots += usesStreamSlot ? 0 : 1;
         return null;
     }
 
     /// <summary>Releases the slots that are spare when only this many watches remain.</summary>
-    private void ReleaseSlots(int watches)
+    private void ReleaseSlots(int remainingWatches)
     {
-        for (; _slots > Math.Max(0, watches - 1); _slots--)
+        var neededSlots = Math.Max(0, remainingWatches - 1);
+        while (_extraSlots > neededSlots)
         {
             call.Account?.Leave();
+            _extraSlots--;
         }
     }
 }

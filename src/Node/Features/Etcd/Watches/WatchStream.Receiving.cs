@@ -4,7 +4,11 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
-/// <content>The task that reads what the client asks for.</content>
+/// <content>
+/// A watch stream is one call of etcd's <c>Watch</c> method, and carries any number of watches. This part is the task
+/// that receives the client's requests. It puts them into the bounded queue <c>_requests</c>, from which another task,
+/// the serving task, handles them.
+/// </content>
 internal sealed partial class WatchStream
 {
     /// <summary>Drops unknown fields, because requests wait in a queue and no budget counts those fields.</summary>
@@ -24,7 +28,7 @@ internal sealed partial class WatchStream
                 {
                     // Without an error, the client has only finished sending, and its watches continue. An error makes
                     // the serving task end the stream.
-                    _error = error;
+                    _receiveError = error;
                     Wake();
                     return;
                 }

@@ -1,20 +1,23 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Features.Etcd.Messages;
-using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
 /// <summary>
-/// One call of etcd's <c>Watch</c> method, which carries any number of watches. One task reads the client's requests,
-/// and another serves all watches in turn. Only the second one writes, so a progress notification can never overtake an
-/// event.
+/// One call of etcd's <c>Watch</c> method, which carries any number of watches. A receiving task queues the client's
+/// requests. The serving task, <see cref="RunAsync"/>, sleeps until it is woken, and then runs one round:
+/// <list type="number">
+/// <item>It checks whether the stream must end, and whether the client may still read what it watches.</item>
+/// <item>It handles the queued requests, which create or cancel a watch, or ask for progress.</item>
+/// <item>It sends the events of each watch that is due, which means that it may have events.</item>
+/// <item>It sends progress notifications, which tell the client that it has all events up to a revision.</item>
+/// </list>
+/// Only the serving task writes, so a progress notification can never overtake an event.
 /// </summary>
 internal sealed partial class WatchStream(
     NodeServices api,
@@ -25,21 +28,24 @@ internal sealed partial class WatchStream(
 )
 {
     /// <summary>The watch id that addresses all watches of the stream.</summary>
-    private const long All = -1;
+    private const long AllWatches = -1;
 
     /// <summary>How many requests are queued, and handled in one batch.</summary>
     private const int MaxBatch = 64;
 
-    /// <summary>The interval for checking that there is a leader, and for progress notifications.</summary>
-    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+    /// <summary>
+    /// How often a timer wakes the serving task, to check the leader and the token, and for progress.
+    /// </summary>
+    private static readonly TimeSpan _tickPeriod = TimeSpan.FromSeconds(1);
 
     /// <summary>The denial as etcd formats it in a cancel reason.</summary>
-    private static readonly string _denied =
+    private static readonly string _deniedReason =
         $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
 
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
 
+    /// <summary>The node's source of changes, which wakes the watches that they concern.</summary>
     private readonly ChangeHub _hub = api.Feeds;
     private readonly WatchSender _sender = new(headers, stream, call.NewBudget(), call.Account);
     private readonly Dictionary<long, Watch> _watches = [];
@@ -47,40 +53,36 @@ internal sealed partial class WatchStream(
     /// <summary>Bounded, so that a client that sends requests faster than it reads responses has to wait.</summary>
     private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MaxBatch);
 
-    private readonly ConcurrentQueue<Watch> _due = new();
-    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
+    private readonly ConcurrentQueue<Watch> _dueWatches = new();
+
+    /// <summary>Holds at most one wake-up for the serving task, so that several become one round.</summary>
+    private readonly Channel<bool> _wakeUps = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
-    private EtcdStatus? _error;
 
-    /// <summary>
-    /// The newest watch's reservation, which would leak if the stream ended while that watch is being created.
-    /// </summary>
-    private Reservation? _creating;
+    /// <summary>Set by the receiving task if it can't read a request. It ends the stream.</summary>
+    private EtcdStatus? _receiveError;
 
     /// <summary>
     /// Whether the periodic work is due. With thousands of watches it is too expensive to do for each event.
     /// </summary>
     private volatile bool _isTickDue;
-    private long _nextId;
-    private long? _leaderlessSince;
 
-    /// <summary>
-    /// The newest revision when the client requested progress for all watches; 0 if no such request is pending.
-    /// </summary>
-    private long _progressFrom;
+    /// <summary>The timestamp since which this node has known no leader; null while it knows one.</summary>
+    private long? _leaderlessSince;
 
     /// <summary>Serves the stream until its client leaves or the node stops.</summary>
     /// <returns>How it ended.</returns>
     public async ValueTask<EtcdStatus> RunAsync()
     {
+        // The hub limits how many feeds and streams the node serves at once.
         if (!_hub.TryEnter())
         {
             return EtcdStatus.TooManyRequests;
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        var period = _hub.Limits.ProgressInterval < _period ? _hub.Limits.ProgressInterval : _period;
+        var period = _hub.Limits.ProgressInterval < _tickPeriod ? _hub.Limits.ProgressInterval : _tickPeriod;
         await using var timer = _hub.Time.CreateTimer(
             static stream => ((WatchStream)stream!).Tick(),
             this,
@@ -92,30 +94,24 @@ internal sealed partial class WatchStream(
         {
             while (true)
             {
-                await foreach (var _ in _signal.Reader.ReadAllAsync(call.Aborted))
+                await foreach (var _ in _wakeUps.Reader.ReadAllAsync(call.Aborted))
                 {
-                    if ((_error ?? CheckEnd() ?? await RecheckAccessAsync()) is { } endStatus)
+                    var endStatus = _receiveError ?? CheckStopAndLeader() ?? await RecheckAccessAsync();
+                    if (endStatus is not null)
                     {
                         return endStatus;
                     }
 
-                    await ServeAsync();
+                    await ServeRoundAsync();
                 }
             }
         }
         finally
         {
-            foreach (var watch in _watches.Values)
-            {
-                watch.Dispose();
-            }
-
-            api.Get<EtcdMeters>().AddWatches(-_watches.Count);
-            ReleaseSlots(watches: 0);
-            _creating?.Dispose();
+            DisposeWatches();
             _hub.Leave();
-            // Wait for the reading task, because it must not read from the connection once the next request could
-            // arrive.
+            // Wait for the receiving task, because it must not read from the connection once the next HTTP request
+            // could arrive.
             await end.CancelAsync();
             await receiving;
             while (_requests.Reader.TryRead(out var unhandled))
@@ -125,7 +121,19 @@ internal sealed partial class WatchStream(
         }
     }
 
-    private void Wake() => _signal.Writer.TryWrite(true);
+    private void DisposeWatches()
+    {
+        foreach (var watch in _watches.Values)
+        {
+            watch.Dispose();
+        }
+
+        api.Get<EtcdMeters>().AddWatches(-_watches.Count);
+        ReleaseSlots(remainingWatches: 0);
+        _newestWatchMemory?.Dispose();
+    }
+
+    private void Wake() => _wakeUps.Writer.TryWrite(true);
 
     private void Tick()
     {
@@ -147,42 +155,46 @@ internal sealed partial class WatchStream(
         }
 
         call.RecordAccessCheck();
-        if (!call.TryRefreshCaller(out var now))
+        if (!call.TryRefreshCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }
 
-        if (now != call.Caller)
+        // The caller's rights have changed. Cancel the watches whose keys it may no longer read.
+        if (currentCaller != call.Caller)
         {
-            call.Caller = now;
+            call.Caller = currentCaller;
             foreach (var watch in _watches.Values.Where(watch => call.CheckRead(watch.Keys) is not null).ToList())
             {
-                Remove(watch);
-                await stream.WriteAsync(
-                    new WatchResponse
-                    {
-                        Header = headers.At(api.Store.Applied.Revision),
-                        WatchId = watch.Id,
-                        Canceled = true,
-                        CancelReason = _denied,
-                    }
-                );
+                await CancelWatchAsync(watch, _deniedReason);
             }
         }
 
         return null;
     }
 
-    private void Remove(Watch watch)
+    /// <summary>Removes a watch, and tells the client. The reason is empty if the client has asked for that.</summary>
+    private ValueTask CancelWatchAsync(Watch watch, string reason = "", long compactRevision = 0)
     {
         _ = _watches.Remove(watch.Id);
         watch.Dispose();
         ReleaseSlots(_watches.Count);
         api.Get<EtcdMeters>().AddWatches(-1);
+        return stream.WriteAsync(
+            new WatchResponse
+            {
+                Header = headers.At(api.Store.Applied.Revision),
+                WatchId = watch.Id,
+                Canceled = true,
+                CompactRevision = compactRevision,
+                CancelReason = reason,
+            }
+        );
     }
 
-    /// <summary>The status with which the stream must end; null if it can continue.</summary>
-    private EtcdStatus? CheckEnd()
+    /// <summary>Ends the stream if the node stops, or has long lacked a leader that the client requires.</summary>
+    /// <returns>The status that ends the stream; null to continue.</returns>
+    private EtcdStatus? CheckStopAndLeader()
     {
         _leaderlessSince = api.Consensus.Leadership.Leader is null
             ? _leaderlessSince ?? _hub.Time.GetTimestamp()
@@ -204,9 +216,11 @@ internal sealed partial class WatchStream(
         return null;
     }
 
-    // One round of serving: a batch of the client's requests, then each watch that has events, then progress
-    // notifications.
-    private async ValueTask ServeAsync()
+    /// <summary>
+    /// Runs one round: a batch of the client's requests, then each watch that is due, then progress notifications. When
+    /// the token must be checked again, the rest of the requests and watches wait for the next round, which does that.
+    /// </summary>
+    private async ValueTask ServeRoundAsync()
     {
         for (
             var taken = 0;
@@ -214,7 +228,7 @@ internal sealed partial class WatchStream(
             taken++
         )
         {
-            await HandleAsync(request);
+            await HandleRequestAsync(request);
         }
 
         if (_requests.Reader.Count > 0)
@@ -223,177 +237,57 @@ internal sealed partial class WatchStream(
             Wake();
         }
 
-        for (var remaining = _due.Count; remaining > 0; remaining--)
+        // A watch that becomes due during this loop waits for the next round.
+        for (var remaining = _dueWatches.Count; remaining > 0; remaining--)
         {
-            if (call.IsAccessCheckDue || await call.PauseAsync(Limit.ReadBytes) || !_due.TryDequeue(out var watch))
+            // PauseAsync returns true if it has waited, because the caller is over its limit on read bytes.
+            var mustYield = call.IsAccessCheckDue || await call.PauseAsync(Limit.ReadBytes);
+            if (mustYield || !_dueWatches.TryDequeue(out var watch))
             {
                 Wake();
                 break;
             }
 
             watch.ClearDue();
-            if (_watches.GetValueOrDefault(watch.Id) == watch)
+            var isStillOpen = _watches.GetValueOrDefault(watch.Id) == watch;
+            if (isStillOpen)
             {
-                await AdvanceAsync(watch);
+                await SendEventsAsync(watch);
                 call.Account?.Charge(Limit.ReadBytes, watch.Cursor.ScanCost);
             }
         }
 
-        await SendProgressAsync();
-    }
-
-    private async ValueTask HandleAsync(Received received)
-    {
-        var request = received.Request;
-        switch (request.RequestUnionCase)
+        if (_requestedProgress > 0)
         {
-            case WatchRequest.RequestUnionOneofCase.CreateRequest:
-                await CreateAsync(request.CreateRequest, received.Memory);
-                break;
-            case WatchRequest.RequestUnionOneofCase.CancelRequest
-                when _watches.GetValueOrDefault(request.CancelRequest.WatchId) is { } watch:
-                Remove(watch);
-                await stream.WriteAsync(
-                    new WatchResponse
-                    {
-                        Header = headers.At(api.Store.Applied.Revision),
-                        WatchId = watch.Id,
-                        Canceled = true,
-                    }
-                );
-                break;
-            case WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                // It can't be rejected, so it is slowed.
-                _ = await call.PauseAsync(Limit.Requests);
-                call.Account?.Charge(Limit.Requests, 1);
-                await api.Session.CatchUpAsync();
-                _progressFrom = Math.Max(1, api.Store.Applied.Revision);
-                break;
+            await SendRequestedProgressAsync();
+        }
+
+        if (_isTickDue)
+        {
+            _isTickDue = false;
+            await SendPeriodicProgressAsync();
         }
     }
 
-    private async ValueTask CreateAsync(WatchCreateRequest request, Reservation? memory)
-    {
-        if (memory is null)
-        {
-            await RejectAsync(EtcdStatus.TooManyRequests.Text);
-            return;
-        }
-
-        _creating = memory;
-        await api.Session.CatchUpAsync();
-        await proposals.EnsureFirstRevisionAsync(call);
-        var revision = api.Store.Applied.Revision;
-        if (request.Key.IsEmpty)
-        {
-            request.Key = ByteString.CopyFrom(0);
-        }
-
-        var id = request.WatchId;
-        var rejection = FindCancelReason() ?? AdmitWatch();
-        if (rejection is not null)
-        {
-            memory.Dispose();
-            await RejectAsync(rejection);
-            return;
-        }
-
-        string? FindCancelReason()
-        {
-            if (call.CheckRead(KeyRanges.Of(request.Key, request.RangeEnd)) is not null)
-            {
-                return _denied;
-            }
-
-            if (request.StartRevision < 0)
-            {
-                return EtcdStatus.Compacted.Text;
-            }
-
-            if (_watches.Count >= EtcdLimits.MaxWatches)
-            {
-                return EtcdStatus.TooManyRequests.Text;
-            }
-
-            if (
-                !request.RangeEnd.IsEmpty
-                && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
-                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0
-            )
-            {
-                return "mvcc: watcher range is empty";
-            }
-
-            return id != 0 && _watches.ContainsKey(id) ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
-        }
-
-        // An id of 0 asks the node to choose one.
-        if (id == 0)
-        {
-            while (_watches.ContainsKey(_nextId))
-            {
-                _nextId++;
-            }
-
-            id = _nextId++;
-        }
-
-        var start = request.StartRevision > 0 ? request.StartRevision : revision + 1;
-        var watch = new Watch(_hub, id, request, start, MakeDue, call.BudgetOwner)
-        {
-            SentAt = _hub.Time.GetTimestamp(),
-            Memory = memory,
-        };
-        _watches.Add(id, watch);
-        api.Get<EtcdMeters>().AddWatches(1);
-        await stream.WriteAsync(
-            new WatchResponse
-            {
-                Header = headers.At(revision),
-                WatchId = id,
-                Created = true,
-            }
-        );
-        MakeDue(watch);
-    }
-
-    private ValueTask RejectAsync(string reason) =>
-        stream.WriteAsync(
-            new WatchResponse
-            {
-                Header = headers.At(api.Store.Applied.Revision),
-                WatchId = All,
-                Created = true,
-                Canceled = true,
-                CancelReason = reason,
-            }
-        );
-
+    /// <summary>Queues a watch for the serving task, unless it is queued already. Any thread may call this.</summary>
     private void MakeDue(Watch watch)
     {
         if (watch.TryMarkDue())
         {
-            _due.Enqueue(watch);
+            _dueWatches.Enqueue(watch);
             Wake();
         }
     }
 
-    private async ValueTask AdvanceAsync(Watch watch)
+    /// <summary>Sends a watch's next events, and decides when the watch gets its next turn.</summary>
+    private async ValueTask SendEventsAsync(Watch watch)
     {
         var step = await _sender.SendAsync(watch, call.Aborted);
         if (step.Compacted > 0)
         {
-            Remove(watch);
-            await stream.WriteAsync(
-                new WatchResponse
-                {
-                    Header = headers.At(api.Store.Applied.Revision),
-                    WatchId = watch.Id,
-                    Canceled = true,
-                    CompactRevision = step.Compacted,
-                    CancelReason = (step.Rejection ?? EtcdStatus.Compacted).Text,
-                }
-            );
+            // The next events are compacted, or can never get enough memory. The client can watch again from the
+            // revision step.Compacted.
+            await CancelWatchAsync(watch, (step.Rejection ?? EtcdStatus.Compacted).Text, step.Compacted);
             return;
         }
 
@@ -416,6 +310,7 @@ internal sealed partial class WatchStream(
         }
     }
 
+    /// <summary>Runs an action in the background after a delay, or sooner if the client leaves.</summary>
     private void Schedule(Action act, TimeSpan delay) =>
         BackgroundTasks.StartJob("watch timer", () => RunAfterAsync(act, delay), failed: act);
 
@@ -424,52 +319,5 @@ internal sealed partial class WatchStream(
         await Task.Delay(delay, _hub.Time, call.Aborted)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         act();
-    }
-
-    // A progress notification tells the client that it has all events up to a revision. This sends the one that the
-    // client requested for all watches, and then the periodic ones for idle watches.
-    private async ValueTask SendProgressAsync()
-    {
-        if (_progressFrom > 0)
-        {
-            // Read this first: every change up to this revision has been marked on its watches by now.
-            var reached = _watches.Count == 0 ? api.Store.Applied.Revision : _hub.Reached;
-            if (_watches.Values.Any(watch => watch.Start - 1 > api.Store.Applied.Revision))
-            {
-                // Drop the request, because the response would also apply to a watch that starts in the future.
-                _progressFrom = 0;
-            }
-            else if (reached >= _progressFrom && _watches.Values.All(watch => watch.HasReached(reached)))
-            {
-                _progressFrom = 0;
-                await stream.WriteAsync(new WatchResponse { Header = headers.At(reached), WatchId = All });
-            }
-            else
-            {
-                // Poll again soon, because the hub sends no wake-up for revisions that no watch is interested in.
-                Schedule(Wake, _retryDelay);
-            }
-        }
-
-        if (!_isTickDue)
-        {
-            return;
-        }
-
-        _isTickDue = false;
-        var passed = _hub.Reached;
-        foreach (
-            var watch in _watches.Values.Where(watch =>
-                watch.WantsProgress
-                && watch.HasReached(passed)
-                && _hub.Time.GetElapsedTime(watch.SentAt) >= _hub.Limits.ProgressInterval
-            )
-        )
-        {
-            watch.SentAt = _hub.Time.GetTimestamp();
-            await stream.WriteAsync(
-                new WatchResponse { Header = headers.At(Math.Max(passed, watch.Cursor.Next - 1)), WatchId = watch.Id }
-            );
-        }
     }
 }

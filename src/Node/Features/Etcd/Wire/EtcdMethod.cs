@@ -82,6 +82,9 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
         new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));
 
+    /// <summary>
+    /// Waits for the request until the call's deadline, or until its client leaves, and then handles it.
+    /// </summary>
     private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
     {
         T? request;
@@ -96,6 +99,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
+        // The request may have taken long to arrive, so the caller's token is checked again first.
         return call.Readmit() ?? await RespondAsync(call, request);
     }
 }

@@ -5,6 +5,7 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// </summary>
 internal sealed class WriteStallTracker
 {
+    // When the current write began, in milliseconds of the system's tick count; 0 while none is running.
     private long _since;
 
     /// <summary>Marks the start of a write.</summary>

@@ -1,0 +1,244 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Http;
+
+/// <content>
+/// A call is one HTTP request and its response. This part writes the response: the common headers, a body, or an error
+/// as problem details. <c>_options</c> are the request's parsed options, which are null until they have been read.
+/// </content>
+internal sealed partial class Call
+{
+    /// <summary>The error with which this node rejected the request; null if it did not.</summary>
+    public Problem? Rejection { get; private set; }
+
+    /// <summary>Sets the headers that every response carries.</summary>
+    public void SetHeaders(int status, long revision)
+    {
+        Response.StatusCode = status;
+        api.Headers.Set(Response.Headers, revision, _options?.Session ?? SessionTokenFromHeader(), IsFresh);
+        SetCostHeader();
+        if (IsReplayed)
+        {
+            Response.Headers[HeaderNames.Replayed] = "true";
+        }
+    }
+
+    /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
+    private SessionToken SessionTokenFromHeader() =>
+        SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
+        && api.SessionHistory.Check(token) is null
+            ? token
+            : default;
+
+    /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
+    public override ValueTask RejectAsync(Problem problem)
+    {
+        if (Response.HasStarted)
+        {
+            // Part of the response was sent, so closing the connection is the only way to signal the failure.
+            Abort();
+            return default;
+        }
+
+        Rejection = problem;
+        if (IsSocket)
+        {
+            // A browser hides the status of a failed handshake, so the error is sent as the socket's close code.
+            return api.WebSockets.RejectAsync(this, problem);
+        }
+
+        // An etcd client gets the error in its own protocol's format.
+        if (api.Etcd.TryReject(http, problem))
+        {
+            return default;
+        }
+
+        var status = problem.Status ?? HttpCodes.StatusOf(problem.Code);
+        var revision = problem.Revision ?? api.Store.Applied.Revision;
+        Response.Clear();
+        SetHeaders(status, revision);
+        SetProblemHeaders(problem, status);
+        var body = new ArrayBufferWriter<byte>(initialCapacity: 512);
+        using (var json = new Utf8JsonWriter(body, JsonText.Options))
+        {
+            WriteProblem(json, problem, status, revision);
+        }
+
+        return EndAsync(body.WrittenSpan);
+    }
+
+    private void SetProblemHeaders(Problem problem, int status)
+    {
+        var headers = Response.Headers;
+        headers.ContentType = "application/problem+json";
+        headers.CacheControl = "no-store";
+        if (problem.Context is { } context)
+        {
+            headers[HeaderNames.Context] = context;
+        }
+
+        if (problem.RowRevision > 0)
+        {
+            headers.ETag = ETag(problem.RowRevision);
+        }
+
+        if (problem.TombstoneRevision > 0)
+        {
+            // Not an ETag, because clients take that as a sign that the row exists.
+            headers[HeaderNames.Tombstone] = problem.TombstoneRevision.ToString(CultureInfo.InvariantCulture);
+        }
+
+        if (status == StatusCodes.Status503ServiceUnavailable)
+        {
+            headers.RetryAfter = "1";
+        }
+
+        if (problem.Code == ProblemCode.Unauthenticated)
+        {
+            headers.WWWAuthenticate = "Bearer realm=\"raftcluster\"";
+        }
+
+        if (problem.Code == ProblemCode.DiskFull)
+        {
+            // A longer pause, because an operator must free disk space first.
+            headers.RetryAfter = "10";
+        }
+
+        // A rate limit states its own pause, which replaces the ones above.
+        SetRetryAfter(problem);
+        if (problem.Allow is not null)
+        {
+            headers.Allow = problem.Allow;
+        }
+    }
+
+    /// <summary>Ends the response with a body of known length.</summary>
+    public ValueTask EndAsync(ReadOnlySpan<byte> body)
+    {
+        if (ReserveResponseOrReject(body.Length) is { } rejection)
+        {
+            return RejectAsync(rejection);
+        }
+
+        Response.ContentLength = body.Length;
+        if (!IsHead)
+        {
+            // Not flushed here: the server does, once, when the request ends.
+            Response.BodyWriter.Write(body);
+        }
+
+        return default;
+    }
+
+    /// <summary>Ends the response with a small JSON object that has only ASCII characters.</summary>
+    public ValueTask EndJsonAsync(string json)
+    {
+        Response.ContentType = "application/json";
+        Span<byte> body = stackalloc byte[json.Length];
+        return EndAsync(body[..System.Text.Encoding.ASCII.GetBytes(json, body)]);
+    }
+
+    /// <summary>Ends the response with a JSON object whose members <paramref name="write"/> writes.</summary>
+    public ValueTask EndJsonAsync(Action<Utf8JsonWriter> write, int capacity = 256)
+    {
+        Response.ContentType = "application/json";
+        var body = new ArrayBufferWriter<byte>(capacity);
+        using (var json = new Utf8JsonWriter(body, JsonText.Options))
+        {
+            json.WriteStartObject();
+            write(json);
+            json.WriteEndObject();
+        }
+
+        return EndAsync(body.WrittenSpan);
+    }
+
+    /// <summary>A revision as an entity tag.</summary>
+    public static string ETag(long revision) => string.Create(CultureInfo.InvariantCulture, $"\"{revision}\"");
+
+    /// <summary>Writes a problem as a JSON object.</summary>
+    public void WriteProblem(Utf8JsonWriter json, Problem problem, int status, long revision)
+    {
+        var (code, title) = HttpCodes.Text(problem.Code);
+        json.WriteStartObject();
+        json.WriteString("type", $"/problems/{code}");
+        json.WriteString("title", title);
+        json.WriteNumber("status", status);
+        json.WriteString("detail", problem.Detail);
+        json.WriteString("instance", target.Path);
+        json.WriteString("code", code);
+        json.WriteString("outcome", HttpCodes.Text(problem.Outcome));
+        json.WriteBoolean("retryable", problem.Retryable);
+        if (problem.Field is not null)
+        {
+            json.WriteString("field", problem.Field);
+        }
+
+        if (problem.Limit is not null)
+        {
+            json.WriteString("limit", problem.Limit);
+        }
+
+        json.WritePropertyName("leader");
+        WriteLeader(json, api.Consensus.Leadership.Leader);
+        json.WriteNumber("revision", revision);
+        WriteSpecificMembers(json, problem);
+        if (NodeTrace.Current is { } trace)
+        {
+            json.WriteString("traceId", trace.TraceId.ToHexString());
+        }
+
+        json.WriteEndObject();
+    }
+
+    /// <summary>Writes the members that only certain kinds of problems have.</summary>
+    private static void WriteSpecificMembers(Utf8JsonWriter json, Problem problem)
+    {
+        // Who holds the lock that the request wanted.
+        if (problem.Holder is { } holder)
+        {
+            json.WriteString("holder", holder.Owner);
+            json.WriteNumber("fence", holder.Fence);
+            json.WriteString("since", Locks.Instant.Format(holder.Since));
+        }
+
+        if (problem.OldestRevision is { } oldest)
+        {
+            json.WriteNumber("oldestRevision", oldest);
+        }
+
+        // For a device that is out of step: its last upload that the cluster has applied.
+        if (problem.LastUpload is var (number, hash))
+        {
+            json.WriteNumber("number", number);
+            json.WriteString("hash", hash);
+        }
+
+        if (problem.FullDisks.Count > 0)
+        {
+            FullDisk.Write(json, problem.FullDisks);
+        }
+    }
+
+    /// <summary>Writes the leader: an object with its id and address, or null.</summary>
+    public static void WriteLeader(Utf8JsonWriter json, Member? leader)
+    {
+        if (leader is null)
+        {
+            json.WriteNullValue();
+            return;
+        }
+
+        json.WriteStartObject();
+        json.WriteString("id", leader.Id);
+        json.WriteString("url", Addresses.Format(leader.Url));
+        json.WriteEndObject();
+    }
+}

@@ -1,0 +1,140 @@
+using System.Net.Sockets;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Core.Routing;
+
+namespace RaftCluster.Node.Http;
+
+/// <content>
+/// The forwarder is this node's HTTP client (<c>_http</c>) for other members. This part sends a client's request to the
+/// leader, and relays the response. The result tells the caller whether it may try again: <c>Answered</c> means that
+/// the client has its response, <c>NothingDone</c> that the request was certainly not applied, and <c>Unknown</c> that
+/// it may have been.
+/// </content>
+internal sealed partial class Forwarder
+{
+    private const int RelayChunkBytes = 32 << 10;
+
+    /// <summary>Sends a request to the leader and relays its response.</summary>
+    public ValueTask<Forwarded> SendAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline) =>
+        NodeTrace.IsOn
+            ? ForwardSpan.ForwardAsync(this, call, leader, body, deadline)
+            : RelayAsync(call, leader, body, deadline);
+
+    /// <summary>
+    /// Does the work of forwarding, with or without a trace span around it. A short response is buffered first, so that
+    /// a failure while reading it can still be retried or reported.
+    /// </summary>
+    internal async ValueTask<Forwarded> RelayAsync(
+        Call call,
+        Member leader,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
+    {
+        // The body records when its sending starts. Until then, a failure has certainly changed nothing.
+        using var content = call.IsWrite ? new ForwardedBody(body) : null;
+        using var request = CreateRequest(new HttpMethod(call.Method), UrlOf(leader, call.RawTarget));
+        request.Content = content;
+        CopyRequestHeaders(call, request, deadline.RemainingForLeader);
+        NodeTrace.Propagate(request, call.Request.Headers);
+
+        // A write continues even if its client disconnects. An idempotent request can simply run again, so it ends with
+        // its client, or when this node is about to exit.
+        using var linked = call.IsIdempotent
+            ? CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted, call.Api.Health.Ending)
+            : null;
+        var cancellation = linked?.Token ?? deadline.Token;
+
+        HttpResponseMessage response;
+        byte[]? bufferedBody = null;
+        try
+        {
+            response = await _http.SendAsync(request, cancellation);
+            if (OutcomeIfNotRelayed(call, response) is { } outcome)
+            {
+                response.Dispose();
+                return outcome;
+            }
+
+            if (response.Content.Headers.ContentLength is { } length && length <= MaxBufferedBytes)
+            {
+                bufferedBody = await response.Content.ReadAsByteArrayAsync(cancellation);
+            }
+        }
+        // A connection that breaks while it is being opened throws the socket's exception unwrapped.
+        catch (Exception failed)
+            when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        {
+            return content is { HasStarted: false } ? Forwarded.NothingDone : Forwarded.Unknown;
+        }
+
+        using (response)
+        {
+            if (call.AwaitsLocalApply && response.IsSuccessStatusCode)
+            {
+                // ConfirmAsync waits until this node has applied the write, so that the client's next request here sees
+                // it. The write is committed either way, so its response is relayed even if this times out.
+                using var applyWait = Deadline.Start(deadline.Remaining, call.Node.Time);
+                _ = await call.Node.Gate.ConfirmAsync(applyWait.Token);
+            }
+
+            CopyStatusAndHeaders(call, response);
+            call.ForwardedTo = leader.Id;
+            call.ForwardedRejection = response.IsSuccessStatusCode ? default : bufferedBody;
+            if (bufferedBody is not null)
+            {
+                call.Response.ContentLength = call.IsHead
+                    ? response.Content.Headers.ContentLength
+                    : bufferedBody.Length;
+                await call.Response.BodyWriter.WriteAsync(call.IsHead ? default : bufferedBody);
+            }
+            else
+            {
+                await StreamBodyAsync(call, response);
+            }
+        }
+
+        return Forwarded.Answered;
+    }
+
+    /// <summary>The outcome if the client must not get this response; null if the response is to be relayed.</summary>
+    private static Forwarded? OutcomeIfNotRelayed(Call call, HttpResponseMessage response)
+    {
+        // The other node no longer leads, and has done nothing.
+        if (response.Headers.Contains(HeaderNames.ForwardRejected))
+        {
+            return Forwarded.NothingDone;
+        }
+
+        // A write is in doubt if this is a retry, and its first attempt got no response. An error then says nothing
+        // about that attempt, unless it is a replay: the outcome that is stored under the write's idempotency key.
+        var isStillInDoubt =
+            Write.IsInDoubt(call) && !response.IsSuccessStatusCode && !response.Headers.Contains(HeaderNames.Replayed);
+        return isStillInDoubt ? Forwarded.Unknown : null;
+    }
+
+    /// <summary>Relays a body that is long, or of unknown length, chunk by chunk.</summary>
+    private static async ValueTask StreamBodyAsync(Call call, HttpResponseMessage response)
+    {
+        try
+        {
+            await using var stream = await response.Content.ReadAsStreamAsync(call.Aborted);
+            var buffer = new byte[RelayChunkBytes].AsMemory();
+            while (await stream.ReadAsync(buffer, call.Aborted) is > 0 and var length)
+            {
+                // Pause while the caller is over its limit on read bytes.
+                _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
+                // A response of known length is charged when it ends.
+                call.ChargeResponse(call.Response.ContentLength is null ? length : 0);
+                await call.Response.Body.WriteAsync(buffer[..length], call.Aborted);
+            }
+        }
+        catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
+        {
+            // Part of the response was sent, so closing the connection is the only way to signal that it is incomplete.
+            call.Abort();
+        }
+    }
+}
