@@ -109,7 +109,7 @@ internal sealed class TransactionPlan
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
         // Read one row beyond the limit, to learn whether there are more. A request with a filter, or another order
-        // than by key (not IsByKey), needs all rows, and is limited afterwards. The limit 0 means none.
+        // than by key, needs all rows, and is limited afterwards. The limit 0 means none.
         var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
         _operations.Add(
             new Operation.Range(
