@@ -20,7 +20,7 @@ internal enum SeriesKind
 /// <param name="Labels">The label names.</param>
 /// <param name="MaxLabelSets">
 /// The maximum number of label combinations; 1 without labels. For each combination, a histogram has a series per
-/// bucket and two more.
+/// bucket, and three more: <c>+Inf</c>, the sum and the count.
 /// </param>
 /// <param name="Buckets">A histogram's bucket bounds, in its unit.</param>
 internal sealed record SeriesDefinition(
