@@ -44,11 +44,12 @@ internal static class Proposals
     {
         var node = request.Node;
         var options = request.Options;
-        // Each round examines the write against the local rows, and proposes it. It is repeated if the rows were stale,
-        // if the cluster needs an older entry format, or if a table's definition changed before the entry was applied.
-        // Every wait clears deferred: the caller has moved on by then, and would not submit a deferred proposal.
         var hasCaughtUp = false;
-        while (true)
+
+        // Each round has three steps: prepare, check, propose. It is repeated if the rows were stale, if the cluster
+        // needs an older entry format, or if a table's definition changed before the entry was applied. Only the first
+        // round may defer its proposal: after a wait, the caller has moved on and would not submit it.
+        for (; ; deferred = false)
         {
             // A write may touch shared rows, which needs the site's name. A new leader may learn only while it catches
             // up that its cluster is a site.
@@ -61,7 +62,8 @@ internal static class Proposals
                 }
             }
 
-            // Deferred items of a batch must keep their order, so they are examined without waiting.
+            // 1. Prepare the transaction. A removal of many rows waits for its turn among the long reads, unless it is
+            // deferred: the items of a batch must keep their order.
             var (plan, capacityProblem, isLarge) =
                 change.RemovesMany && !deferred
                     ? await ExamineRemovalAsync(request, change, deadline)
@@ -80,13 +82,11 @@ internal static class Proposals
                 }
 
                 hasCaughtUp = true;
-                deferred = false;
                 continue;
             }
 
+            // 2. Check the disks. A write that lets history be compacted always passes, because it frees space.
             var transaction = plan.Transaction;
-
-            // A write that lets history be compacted must pass on a full disk, because it is a way to free space.
             if (!change.FreesHistory)
             {
                 capacityProblem ??= DiskSpaceChecks.Reject(node, transaction.Span);
@@ -99,20 +99,16 @@ internal static class Proposals
                 return earlier ?? new Decision(Proposal: null, capacityProblem);
             }
 
+            // 3. Charge the caller's rate limits, and propose.
             await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
             var proposal = isLarge
                 ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
                 : await ProposeAsync(request, change, Frame(key, options, transaction), deferred, deadline);
-            if (key is not null && proposal is Proposal.Done { Outcome: Outcome.Transacted transacted })
-            {
-                // Every node stores the outcome under its key, with the rows that it returns.
-                request.ChargeRows(read: 0, TransactionResults.BytesOfRows(transacted));
-            }
+            ChargeForStoredOutcome(request, key, proposal);
 
             // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
             if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
             {
-                deferred = false;
                 continue;
             }
 
@@ -133,18 +129,11 @@ internal static class Proposals
 
             if (deadline.IsExpired)
             {
-                return new Decision(
-                    Proposal: null,
-                    new Problem(ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
-                    {
-                        Retryable = true,
-                    }
-                );
+                return new Decision(Proposal: null, DefinitionKeptChanging());
             }
 
             // A definition has changed, so prepare again. The entry has been applied here, so the rows are up to date.
             hasCaughtUp = true;
-            deferred = false;
         }
     }
 
@@ -248,6 +237,19 @@ internal static class Proposals
             ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, deferred)
             : request.Node.WriteThrottle.ProposeAsync(request, framed, deadline);
 
+    /// <summary>Every node stores an outcome under its idempotency key, with the rows that it returns.</summary>
+    private static void ChargeForStoredOutcome(RequestContext request, IdempotencyOptions? key, Proposal proposal)
+    {
+        if (key is not null && proposal is Proposal.Done { Outcome: Outcome.Transacted transacted })
+        {
+            request.ChargeRows(read: 0, TransactionResults.BytesOfRows(transacted));
+        }
+    }
+
+    private static Problem DefinitionKeptChanging() =>
+        new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
+
+    /// <summary>Whether a transaction did nothing, because a table's definition is not the one it requires.</summary>
     private static bool IsTableChanged(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
 

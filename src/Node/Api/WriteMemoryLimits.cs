@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Api;
 /// or guards. The store keeps the values of a large entry in files, but the keys of one revision must fit into memory,
 /// and an entry that does not fit would crash every node.
 /// </summary>
+/// <remarks>
+/// Four things have a budget each: the keys that one revision removes, very long keys, leases, and the guards of locks.
+/// The leader calls the <c>Reject</c> methods before it proposes a write. They inspect the encoded transaction with
+/// <c>Growth</c>. A removal that fits, but is large, is proposed by <see cref="ProposeLargeRemovalAsync"/>.
+/// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class WriteMemoryLimits
 #pragma warning restore CA1001
@@ -24,7 +29,7 @@ internal sealed class WriteMemoryLimits
     private const int BytesPerLease = 128;
 
     private readonly SemaphoreSlim _largeRemovalLock = new(1);
-    private readonly LeaseMemory _leases = new();
+    private readonly LeaseMemory _keyMemoryOfLeases = new();
 
     /// <summary>The memory budget for the keys of one revision.</summary>
     public long MaxKeyBytes { get; set; } = LargeLeases.DefaultBudget;
@@ -52,13 +57,7 @@ internal sealed class WriteMemoryLimits
     {
         var max = request.Caller is { IsLimited: true } ? MaxLeases - (MaxLeases / 4) : MaxLeases;
         using var rows = request.ReadRows();
-        if (
-            rows.SizeOf(SystemTables.Leases).Rows < max
-            || (
-                lockName is not null
-                && rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(lockName), rows.Position.Revision) is not null
-            )
-        )
+        if (rows.SizeOf(SystemTables.Leases).Rows < max || (lockName is not null && LockExists(rows, lockName)))
         {
             return null;
         }
@@ -118,15 +117,18 @@ internal sealed class WriteMemoryLimits
     {
         var node = request.Node;
         // Without the store, this skips the search for removed keys, and counts only the very long ones.
-        var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _leases, MaxKeyBytes);
-        return keys.ToRemove <= MaxKeyBytes
-            ? RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys)
-            : new Problem(
+        var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _keyMemoryOfLeases, MaxKeyBytes);
+        if (keys.ToRemove > MaxKeyBytes)
+        {
+            return new Problem(
                 ProblemCode.TooLarge,
-                $"the keys that would be removed in one revision need more than "
+                "the keys that would be removed in one revision need more than "
                     + $"{ByteSize.Format(MaxKeyBytes)} of memory; "
                     + "nothing was done: delete a smaller range at a time, or put further rows on another lease"
             );
+        }
+
+        return RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys);
     }
 
     /// <summary>
@@ -190,11 +192,14 @@ internal sealed class WriteMemoryLimits
         }
     }
 
+    private static bool LockExists(IRowReader rows, string name) =>
+        rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is not null;
+
     // Rejects puts with a TTL while the budget for leases is full, because each creates a lease.
     private Problem? RejectTtl(RequestContext request, ReadOnlySpan<byte> transaction)
     {
         // The cheap checks come first, because every write passes here. A plain one is a put or delete without a lease.
-        if (Growth.IsPlain(transaction) || RejectLease(request) is not { } problem)
+        if (Growth.IsPlain(transaction) || RejectLease(request) is not { } leasesAreFull)
         {
             return null;
         }
@@ -204,7 +209,7 @@ internal sealed class WriteMemoryLimits
         // therefore ends at a quarter above the limit.
         using var rows = request.ReadRows();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
-        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : problem;
+        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : leasesAreFull;
 
         bool HasLease(Operation.Put put) =>
             !put.KeyIsRevision && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 };

@@ -8,6 +8,12 @@ namespace RaftCluster.Node.Api;
 /// entries one after the other, so a slow transaction stalls every write of the cluster. Work is measured in the bytes
 /// that could be committed in the same time.
 /// </summary>
+/// <remarks>
+/// <c>TransactionWork</c> does the measuring: it goes through the rows that a transaction would touch, step by step,
+/// and changes nothing. That can take long, so it shares the threads of long reads, and yields by a <c>Pace</c>. The
+/// result has three uses: to reject the write, to weigh it in the write throttle (<see cref="RequestContext.Work"/>),
+/// and to charge the caller's rate limits.
+/// </remarks>
 internal static class WriteWorkLimits
 {
     /// <summary>Scanning a row takes about as long as committing this many bytes.</summary>
@@ -65,6 +71,7 @@ internal static class WriteWorkLimits
         // work.
         foreach (var _ in transactions.SelectMany(work.Add).Prepend(true))
         {
+            // Limited is the work that a short request can multiply, as by naming one range a hundred times.
             if (work.Limited > TransactionWork.Maximum || deadline.IsExpired)
             {
                 problem = deadline.IsExpired ? Busy : _tooMuch;
@@ -114,6 +121,8 @@ internal static class WriteWorkLimits
     {
         var pace = request.BeginRead(checksWrite: true);
         await pace.YieldAsync(CancellationToken.None);
+
+        // The store counts the keys that it passes, so the difference is what the examination has scanned.
         var before = ScannedKeys.All;
         var examined = deadline.IsExpired ? new ExaminedWrite(default, Busy, IsLarge: false) : examine();
         request.Work = Math.Max(request.Work, (ScannedKeys.All - before) * BytesPerRow);
@@ -129,7 +138,7 @@ internal static class WriteWorkLimits
     )
     {
         // Unconditional puts and deletes are quick, and need no measurement.
-        if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Parsed is Operation.Get)))
+        if (inputs.All(static input => IsPlain(input) && !input.Then.Any(IsGet)))
         {
             request.IsWriteCharged = true;
             return default;
@@ -175,15 +184,21 @@ internal static class WriteWorkLimits
     /// <summary>The caller pays for what applying its write reads, and not again for the measurement.</summary>
     private static IRowReader ReadWithoutCharge(NodeServices node) => node.Store.Read();
 
+    /// <summary>Records a measurement for the write throttle, and charges it to the caller.</summary>
     private static void Record(RequestContext request, TransactionWork work, bool isRejected)
     {
+        // Convert the rows that are visited (Total), rewritten and read to one unit: committed bytes.
         var bytes = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
         request.Work = Math.Max(request.Work, bytes);
 
-        // A rejected write changes nothing, but the measurement has read each of its rows once.
+        // ChangedBytes counts a row as often as it is changed, and RewrittenBytes counts it once. A rejected write
+        // changes nothing, but the measurement has read each of those rows once.
         request.ChargeRows(work.ExaminedBytes, isRejected ? work.RewrittenBytes : work.ChangedBytes);
     }
 
+    private static bool IsGet(OperationInput operation) => operation.Parsed is Operation.Get;
+
+    /// <summary>Whether a transaction has no conditions, and only puts, deletes or gets single rows.</summary>
     private static bool IsPlain(TransactionInput input) =>
         input.If.IsEmpty
         && input.Else.IsEmpty

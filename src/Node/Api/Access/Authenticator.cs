@@ -13,6 +13,10 @@ namespace RaftCluster.Node.Api;
 /// certificate that names a token. Each node checks its local replica of the tokens and issuers. An unknown one may be
 /// newer than that replica, so the node catches up with the leader before it rejects a caller.
 /// </summary>
+/// <remarks>
+/// A request first calls <see cref="Find"/>, which never waits. Only if that finds no caller does it call
+/// <see cref="FindNewestAsync"/>, which catches up, looks again, and explains a rejection.
+/// </remarks>
 /// <param name="admins">The administrators' tokens from the file, which are valid whatever the rows say.</param>
 /// <param name="store">The rows.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
@@ -38,24 +42,16 @@ internal sealed class Authenticator(
 
     private static readonly Caller _admin = new(FileTokenName, Right.Admin, []);
 
-    private static readonly Problem _unknown = new(
-        ProblemCode.Unauthenticated,
-        "the token is not known: it was revoked, or never made",
-        "Authorization"
-    );
+    private static readonly Problem _unknown = Unauthenticated("the token is not known: it was revoked, or never made");
 
     /// <summary>
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
     /// rights.
     /// </summary>
     public static Problem NoLongerAuthorized { get; } =
-        new(
-            ProblemCode.Unauthenticated,
-            "the token was revoked, has expired, or no longer allows this request",
-            "Authorization"
-        );
+        Unauthenticated("the token was revoked, has expired, or no longer allows this request");
 
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _catchUpTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<string, CachedToken> _cache = new(StringComparer.Ordinal);
 
@@ -65,12 +61,13 @@ internal sealed class Authenticator(
     /// </summary>
     public Caller? Find(in Credentials credentials)
     {
+        // Name is the token that a client certificate maps to. Without one, the header decides.
         if (credentials.Name is not { } name)
         {
-            return Find(credentials.Authorization, credentials.Grace);
+            return FindByHeader(credentials.Authorization, credentials.Grace);
         }
 
-        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasExpired(row, credentials.Grace)
+        return TokenName.IsValid(name) && ReadToken(name) is var (row, caller) && !HasExpired(row, credentials.Grace)
             ? caller
             : null;
     }
@@ -83,18 +80,15 @@ internal sealed class Authenticator(
     {
         if (credentials.Name is not { } name)
         {
-            return credentials.CertificateError is { } doubt
-                ? (
-                    null,
-                    new Problem(
-                        ProblemCode.Unauthenticated,
-                        $"a token is needed, or a certificate that maps to one: {doubt}",
-                        "Authorization"
-                    )
-                )
-                : await FindNewestAsync(credentials.Authorization);
+            if (credentials.CertificateError is { } error)
+            {
+                return (null, Unauthenticated($"a token is needed, or a certificate that maps to one: {error}"));
+            }
+
+            return await FindNewestByHeaderAsync(credentials.Authorization);
         }
 
+        // The client has a valid certificate, whose token this node did not find.
         if (await CatchUpAsync() is { } notCaughtUp)
         {
             return (null, notCaughtUp);
@@ -105,7 +99,7 @@ internal sealed class Authenticator(
             return (caller, null);
         }
 
-        if (Read(name) is var (row, _) && HasExpired(row))
+        if (ReadToken(name) is var (row, _) && HasExpired(row))
         {
             return (null, Expired(row));
         }
@@ -120,7 +114,8 @@ internal sealed class Authenticator(
         );
     }
 
-    private Caller? Find(string authorization, TimeSpan grace = default)
+    /// <summary>Tries the header's token as a JWT, as NAME.SECRET, and as a token of the administrators.</summary>
+    private Caller? FindByHeader(string authorization, TimeSpan grace = default)
     {
         if (!authorization.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
         {
@@ -133,7 +128,7 @@ internal sealed class Authenticator(
             return user;
         }
 
-        if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..], grace) is { } named)
+        if (NameIn(token) is { } name && FindBySecret(name, token[(name.Length + 1)..], grace) is { } named)
         {
             return named;
         }
@@ -146,35 +141,23 @@ internal sealed class Authenticator(
         return null;
     }
 
-    private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(string authorization)
+    private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestByHeaderAsync(string authorization)
     {
         if (authorization.Length == 0)
         {
-            return (
-                null,
-                new Problem(
-                    ProblemCode.Unauthenticated,
-                    "a token is needed: Authorization: Bearer TOKEN",
-                    "Authorization"
-                )
-            );
+            return (null, Unauthenticated("a token is needed: Authorization: Bearer TOKEN"));
         }
 
         if (!authorization.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
         {
-            return (
-                null,
-                new Problem(
-                    ProblemCode.Unauthenticated,
-                    "Authorization holds no token: Bearer TOKEN is expected",
-                    "Authorization"
-                )
-            );
+            return (null, Unauthenticated("Authorization holds no token: Bearer TOKEN is expected"));
         }
 
         var token = authorization[Scheme.Length..].Trim();
         var name = NameIn(token);
-        if (Jwt.LooksLikeOne(token) && (name is null || Jwt.Parse(token) is not null))
+        // A name may contain a dot, so NAME.SECRET can look like a JWT. Such a token is a JWT only if it parses as one.
+        var isJwt = Jwt.LooksLikeOne(token) && (name is null || Jwt.Parse(token) is not null);
+        if (isJwt)
         {
             return await FindNewestJwtAsync(token);
         }
@@ -190,17 +173,21 @@ internal sealed class Authenticator(
             return (null, notCaughtUp);
         }
 
-        if (Find(authorization) is { } caller)
+        if (FindByHeader(authorization) is { } caller)
         {
             return (caller, null);
         }
 
         // Only a client that has the secret is told that the token has expired.
-        return Read(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
+        return ReadToken(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
             ? (null, Expired(row))
             : (null, _unknown);
     }
 
+    /// <summary>
+    /// Checks a JWT up to three times: with the local rows; after catching up, in case its issuer is new; and after the
+    /// leader has fetched the issuer's keys, in case its signing key is new.
+    /// </summary>
     private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestJwtAsync(string jwt)
     {
         var verdict = jwts.Check(jwt);
@@ -238,17 +225,15 @@ internal sealed class Authenticator(
         row.Expires is { } end && cluster.Clock.GetUtcNow() - grace >= end;
 
     private static Problem Expired(TokenRow row) =>
-        new(
-            ProblemCode.Unauthenticated,
-            $"the token expired at {Measures.FormatMoment(row.Expires!.Value)}",
-            "Authorization"
-        );
+        Unauthenticated($"the token expired at {Measures.FormatMoment(row.Expires!.Value)}");
+
+    private static Problem Unauthenticated(string detail) => new(ProblemCode.Unauthenticated, detail, "Authorization");
 
     /// <summary>Waits until this node has every token that was created before this call.</summary>
     /// <returns>An error if no leader confirms that in time; otherwise null.</returns>
     private async ValueTask<Problem?> CatchUpAsync()
     {
-        using var expiry = new CancellationTokenSource(_timeLimit, time);
+        using var expiry = new CancellationTokenSource(_catchUpTimeout, time);
         return await gate.ConfirmAsync(expiry.Token) == ReadGateResult.Open
             ? null
             : new Problem(
@@ -265,11 +250,11 @@ internal sealed class Authenticator(
     private static string? NameIn(ReadOnlySpan<char> token) =>
         token.LastIndexOf('.') is var dot and > 0 && TokenName.IsValid(token[..dot]) ? token[..dot].ToString() : null;
 
-    private Caller? Find(string name, ReadOnlySpan<char> secret, TimeSpan grace) =>
-        Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row, grace) ? caller : null;
+    private Caller? FindBySecret(string name, ReadOnlySpan<char> secret, TimeSpan grace) =>
+        ReadToken(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row, grace) ? caller : null;
 
     // Reads a token's row. The parsed token is cached until that row or one of its roles changes.
-    private (TokenRow Row, Caller Caller)? Read(string name)
+    private (TokenRow Row, Caller Caller)? ReadToken(string name)
     {
         using var rows = store.Read();
         if (rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is not { } row)
@@ -277,18 +262,22 @@ internal sealed class Authenticator(
             return null;
         }
 
-        if (!_cache.TryGetValue(name, out var known) || known.Revision != row.Revision || !known.RolesAreCurrent(rows))
+        if (
+            !_cache.TryGetValue(name, out var cached)
+            || cached.Revision != row.Revision
+            || !cached.RolesAreCurrent(rows)
+        )
         {
-            if (known is null && _cache.Count >= MaximumCached)
+            if (cached is null && _cache.Count >= MaximumCached)
             {
                 // Otherwise the cache would retain every token that ever existed.
                 _cache.Clear();
             }
 
-            _cache[name] = known = CachedToken.Of(name, row, rows);
+            _cache[name] = cached = CachedToken.Of(name, row, rows);
         }
 
-        return (known.Row, known.Caller);
+        return (cached.Row, cached.Caller);
     }
 
     /// <summary>A cached token, with the revision of each of its roles (0 for a deleted role).</summary>
@@ -298,7 +287,8 @@ internal sealed class Authenticator(
         {
             var token = TokenRow.Read(stored.Value);
 
-            // A stored token may have the reserved name, because earlier versions allowed that.
+            // Earlier versions let a stored token have the name of the administrators' file. It gets another name
+            // here, so that it is not mistaken for them.
             var caller = new Caller(
                 name == FileTokenName ? $"{SystemTables.Tokens}/{name}" : name,
                 token.Right,

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Api;
 /// access only to the rows in its scopes. The <c>Require</c> methods return the error to respond with, or null if
 /// access is allowed.
 /// </summary>
+/// <remarks>
+/// A caller has one right and one list of scopes. Roles can give it more to read than to write, or the reverse, so it
+/// may carry two further callers. With roles that read <c>a/</c> and write <c>a/b/</c>, <see cref="Reader"/> covers
+/// <c>a/</c>, while <see cref="Writer"/> and the caller itself cover <c>a/b/</c>.
+/// </remarks>
 /// <param name="Name">The token's name, or <c>ISSUER:SUBJECT</c> for a JWT.</param>
 /// <param name="Right">What it may do.</param>
 /// <param name="On">The scopes that it is limited to; empty for all rows.</param>
@@ -31,7 +36,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>The name of the issuer that signed it in; null for a token.</summary>
     public string? Issuer { get; init; }
 
-    /// <summary>How much it may use of each node.</summary>
+    /// <summary>Its rate limits on each node. They are unrelated to <see cref="IsLimited"/>.</summary>
     public CallerLimits Limits { get; init; } = CallerLimits.None;
 
     /// <summary>The parts of the API that it may not use, although its right includes them.</summary>
@@ -141,12 +146,15 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Problem? Require(TouchedKeys keys)
     {
         var caller = keys.Writes ? this : AsReader();
-        return caller.Require(keys.Writes ? Right.Write : Right.Read)
-            ?? (
-                keys.End is { } end
-                    ? caller.Require(keys.Table, new KeyRange(keys.Start, end))
-                    : caller.Require(keys.Table, keys.Start)
-            );
+        if (caller.Require(keys.Writes ? Right.Write : Right.Read) is { } forbidden)
+        {
+            return forbidden;
+        }
+
+        // Without an end, Start is the key of a single row.
+        return keys.End is { } end
+            ? caller.Require(keys.Table, new KeyRange(keys.Start, end))
+            : caller.Require(keys.Table, keys.Start);
     }
 
     /// <summary>Whether it has access to every row of a scope.</summary>
@@ -169,8 +177,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
 
     /// <summary>
     /// The key under which a request's outcome is stored. A limited token gets its own namespace, so that it can't use
-    /// up other callers' keys. The namespace depends on the scopes and not on the name, because a retry may carry
-    /// another token for the same rows. Roles are left out, because one may be edited between a write and its retry.
+    /// up other callers' keys.
     /// </summary>
     /// <param name="key">The request's idempotency key.</param>
     /// <returns>Null for a caller that may not write, and so has no outcomes to store.</returns>
@@ -181,12 +188,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             return null;
         }
 
-        var token = WithoutRoles ?? this;
-
-        // A token that may write only through its roles has no scopes to go by, so its name is used.
-        var tokenNamespace = OutcomeOwner is null && token.Right < Right.Write ? $"\n{Name}" : OutcomeOwner;
-        // A token without scopes has the empty namespace, which all such tokens share. Its keys are stored unchanged.
-        var keyNamespace = tokenNamespace ?? string.Join('\n', token.On);
+        var keyNamespace = IdempotencyNamespace();
         return keyNamespace.Length == 0
             ? key
             : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{keyNamespace}\n\n{key}")));
@@ -197,6 +199,27 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// table of tokens, because passwords could be guessed from its hashes.
     /// </summary>
     public bool CoversWholeTable(string table) => !IsLimited && (Right == Right.Admin || table != SystemTables.Tokens);
+
+    /// <summary>The namespace of its idempotency keys, which must be the same for a write and its retry.</summary>
+    private string IdempotencyNamespace()
+    {
+        if (OutcomeOwner is not null)
+        {
+            return OutcomeOwner;
+        }
+
+        // Roles are left out, because one may be edited between a write and its retry. So a token that may write only
+        // through its roles has no scopes to go by, and its name is used.
+        var token = WithoutRoles ?? this;
+        if (token.Right < Right.Write)
+        {
+            return $"\n{Name}";
+        }
+
+        // The scopes and not the name, because a retry may carry another token for the same rows. All tokens without
+        // scopes share the empty namespace.
+        return string.Join('\n', token.On);
+    }
 
     private bool Covers(string table, KeyRange keys) =>
         CoversWholeTable(table) || On.Any(scope => scope.Covers(table, keys));

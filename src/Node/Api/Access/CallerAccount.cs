@@ -7,6 +7,11 @@ namespace RaftCluster.Node.Api;
 /// request passes while the balances are above zero, and its true cost is charged afterwards. So no request is too
 /// large for a limit. Thread-safe.
 /// </summary>
+/// <remarks>
+/// Each rate is a token bucket. For example, with a limit of 1 MiB a second, a read of 3 MiB passes, and leaves a debt
+/// of two seconds, during which further reads are rejected. Exempt requests renew or release what the caller holds,
+/// such as a lock. The ordinary limits must not stop them, so they have a balance of their own.
+/// </remarks>
 /// <param name="name">The caller's name.</param>
 /// <param name="owner">The table that holds the account.</param>
 /// <param name="time">The clock.</param>
@@ -27,8 +32,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     // Indexed by Limit; null for a rate that has no limit. The rates are the limits before Limit.Open.
     private readonly TokenBucket?[] _balances = new TokenBucket?[(int)Limit.Open];
 
-    // The balance of exempt requests; null if requests have no limit. Exempt requests renew or release what the caller
-    // holds, so the ordinary limits must not stop them.
+    // The balance of exempt requests; null if requests have no limit.
     private TokenBucket? _exempt;
     private CallerLimits _limits = CallerLimits.None;
     private long _refreshedAt = time.GetTimestamp();
@@ -68,17 +72,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     {
         lock (_gate)
         {
-            var rejection = kind switch
-            {
-                // Exempt requests have a balance of their own, and may use twice the open slots, so that other requests
-                // can't crowd them out. A limit that is not set is null, so a comparison with it is false.
-                RequestKind.Exempt when _open >= 2 * _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
-                RequestKind.Exempt => _exempt?.TryTake(1) == false ? Reject(Limit.Requests, TimeSpan.Zero) : null,
-                _ when _open >= _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
-                RequestKind.Read => Check(Limit.Requests) ?? Check(Limit.ReadBytes),
-                RequestKind.Write => Check(Limit.Requests) ?? Check(Limit.WriteBytes),
-                _ => Check(Limit.Requests),
-            };
+            var rejection = kind == RequestKind.Exempt ? TryTakeExempt() : CheckOrdinary(kind);
             if (rejection is null)
             {
                 _open++;
@@ -101,7 +95,9 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         }
     }
 
-    /// <summary>Admits a request as an ordinary write, after it entered as exempt but releases nothing.</summary>
+    /// <summary>
+    /// Applies the limits of an ordinary write to a request that entered as exempt, but turns out to release nothing.
+    /// </summary>
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? AdmitWithoutExemption()
     {
@@ -248,6 +244,37 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         return TokenBucket.PerSecond(rate, rate * ExemptBurstSeconds, time);
     }
 
+    /// <summary>Checks an ordinary request against the open slots, and the rates that apply to its kind.</summary>
+    private Problem? CheckOrdinary(RequestKind kind)
+    {
+        if (_limits.Open is { } maxOpen && _open >= maxOpen)
+        {
+            return Reject(Limit.Open, TimeSpan.Zero);
+        }
+
+        return kind switch
+        {
+            RequestKind.Read => Check(Limit.Requests) ?? Check(Limit.ReadBytes),
+            RequestKind.Write => Check(Limit.Requests) ?? Check(Limit.WriteBytes),
+            _ => Check(Limit.Requests),
+        };
+    }
+
+    /// <summary>
+    /// Takes an exempt request from its own balance, or returns the rejection. Such requests may use twice the open
+    /// slots, so that others can't crowd them out.
+    /// </summary>
+    private Problem? TryTakeExempt()
+    {
+        if (_limits.Open is { } maxOpen && _open >= 2 * maxOpen)
+        {
+            return Reject(Limit.Open, TimeSpan.Zero);
+        }
+
+        return _exempt is null || _exempt.TryTake(1) ? null : Reject(Limit.Requests, TimeSpan.Zero);
+    }
+
+    /// <summary>Rejects a request while the balance of a rate is used up.</summary>
     private Problem? Check(Limit rate) =>
         _balances[(int)rate] is { HasBalance: false } ? Reject(rate, DebtOf(rate)) : null;
 

@@ -22,9 +22,16 @@ internal enum LeaseUse
 
 /// <summary>
 /// Decides what a limited token (one with access to only some tables or key prefixes, its scopes) may do with a lease.
-/// The decision depends on who created the lease, and on whether the token has access to all rows that are attached to
-/// it.
+/// Without this check, a lease would let it see, keep alive or remove other callers' rows.
 /// </summary>
+/// <remarks>
+/// A lease records its creator as a list of texts, in one of three forms:
+/// <list type="bullet">
+/// <item>Scopes, such as <c>kv/app/</c>. Each token that covers them counts as the creator. No other may use it.</item>
+/// <item>The name of a user with roles, such as <c>$tokens/ada</c>.</item>
+/// <item>Nothing. Then no limited token counts as its creator.</item>
+/// </list>
+/// </remarks>
 internal sealed class LeaseScopes
 {
     private const int MaximumRowsWithoutCache = 1000;
@@ -66,17 +73,13 @@ internal sealed class LeaseScopes
 
         var record = LeaseRecord.Read(row.Value.Span);
         var creator = record.On;
-        var isCreator = creator is [var only] && only == CreatorPrefix + caller.Name;
-        // The creator was recorded as scopes: any token that covers them counts as the creator, and no other may use
-        // the lease.
-        if (!creator.IsEmpty && !IsUser(creator))
+        var isRecordedAsScopes = !creator.IsEmpty && !IsUser(creator);
+        var isCreator = isRecordedAsScopes
+            ? CoversScopes(caller, creator)
+            : creator is [var only] && only == CreatorPrefix + caller.Name;
+        if (isRecordedAsScopes && !isCreator)
         {
-            // Scope.Read returns an error, so null means that the text is a valid scope.
-            isCreator = creator.All(text => Scope.Read(text, out var scope) is null && caller.Covers(scope));
-            if (!isCreator)
-            {
-                return false;
-            }
+            return false;
         }
 
         // Only its creator may end a lease, with one exception for users with roles.
@@ -94,14 +97,16 @@ internal sealed class LeaseScopes
     private static bool CanRecordUserNames(NodeServices node) =>
         node.Consensus.StateVersion >= EntryFormats.OfLeaseCreators;
 
+    // Scope.Read returns an error, so null means that the text is a valid scope.
+    private static bool CoversScopes(Caller caller, ImmutableArray<string> scopes) =>
+        scopes.All(text => Scope.Read(text, out var scope) is null && caller.Covers(scope));
+
     private static bool IsUser(ImmutableArray<string> creator) =>
         creator is [var only] && only.StartsWith(CreatorPrefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether a caller may end a lease that it did not create. As in etcd, a user with roles may do so if the lease
-    /// has rows (the caller of this method then checks the access to them). A user could attach a row just to gain that
-    /// right. So this applies only to leases of etcd's API, whose random ids can't be guessed, and to implicit leases,
-    /// which end with their last row anyway.
+    /// Whether a caller may end a lease that it did not create. etcd lets a user end any lease whose rows it may write,
+    /// so users with roles get that right here too. <see cref="Allows"/> checks the rows afterwards.
     /// </summary>
     private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
     {
@@ -111,10 +116,15 @@ internal sealed class LeaseScopes
             return false;
         }
 
-        // Only etcd's API creates large leases.
-        var isOfEtcd = lease.IsLarge;
-        // While names can't be recorded, any lease may be this user's own.
-        return !CanRecordUserNames(node) || ((isOfEtcd || lease.Implicit) && rows.RowsOfLease(id).Any());
+        if (!CanRecordUserNames(node))
+        {
+            // No lease names its user yet, so this one may be the caller's own.
+            return true;
+        }
+
+        // A user could attach a row to another's empty lease just to end it. That is no risk for leases of etcd's API
+        // (IsLarge), whose random ids can't be guessed, nor for implicit ones, which end with their last row anyway.
+        return (lease.IsLarge || lease.Implicit) && rows.RowsOfLease(id).Any();
     }
 
     /// <summary>Whether the caller has access to every row of a lease.</summary>
@@ -148,12 +158,12 @@ internal sealed class LeaseScopes
         {
             // Ending a lease removes rows, so a cached result never allows it.
             if (
-                _verdicts.TryGetValue(key, out var known)
-                && time.GetElapsedTime(known.At) < _verdictLifetime
-                && !(known.Covers && use == LeaseUse.End)
+                _verdicts.TryGetValue(key, out var cached)
+                && time.GetElapsedTime(cached.At) < _verdictLifetime
+                && !(cached.Covers && use == LeaseUse.End)
             )
             {
-                return known.Covers;
+                return cached.Covers;
             }
 
             if (_verdicts.Count >= MaximumVerdicts)

@@ -60,11 +60,18 @@ internal static class RequestAccess
     /// Checks the keys and leases of a transaction, and the right to write if it writes. An unlimited writer needs no
     /// check, unless it names the table of tokens, which has the hashes of passwords.
     /// </summary>
-    public static Problem? CheckTransaction(RequestContext request, TransactionInput transaction) =>
-        request.Caller is null or { Right: Right.Admin }
-        || (request.Caller is { Right: Right.Write, IsLimited: false } && !transaction.NamesTokens())
+    public static Problem? CheckTransaction(RequestContext request, TransactionInput transaction)
+    {
+        if (request.Caller is not { } caller || caller.Right == Right.Admin)
+        {
+            return null;
+        }
+
+        var isUnlimitedWriter = caller is { Right: Right.Write, IsLimited: false };
+        return isUnlimitedWriter && !transaction.NamesTokens()
             ? null
-            : Check(request, request.Caller, transaction.Touches(), transaction.Leases());
+            : CheckKeysAndLeases(request, caller, transaction.Touches(), transaction.Leases());
+    }
 
     /// <summary>Checks everything that a batch writes.</summary>
     public static Problem? CheckBatch(RequestContext request, BatchItem[] items)
@@ -74,15 +81,22 @@ internal static class RequestAccess
             return null;
         }
 
-        // An unlimited caller has access to every key outside the table of tokens, so only its right is checked.
-        if (!caller.IsLimited && !Array.Exists(items, static item => item.Input.NamesTokens()))
+        if (!caller.IsLimited)
         {
-            return caller.Require(Right.Write);
+            if (caller.Require(Right.Write) is { } forbidden)
+            {
+                return forbidden;
+            }
+
+            // An unlimited caller has access to every key outside the table of tokens.
+            if (!Array.Exists(items, static item => item.Input.NamesTokens()))
+            {
+                return null;
+            }
         }
 
         var leases = items.SelectMany(item => item.Input.Leases());
-        return (caller.IsLimited ? null : caller.Require(Right.Write))
-            ?? Check(request, caller, items.SelectMany(item => item.Input.Touches()), leases);
+        return CheckKeysAndLeases(request, caller, items.SelectMany(item => item.Input.Touches()), leases);
     }
 
     /// <summary>Checks a lease that rows are attached to; 0 means no lease.</summary>
@@ -101,7 +115,7 @@ internal static class RequestAccess
         }
 
         // An allowed lease is remembered, so that a request with many rows checks it only once.
-        var problem = CheckLease(request, caller, lease, LeaseUse.Attach);
+        var problem = CheckLeaseScopes(request, caller, lease, LeaseUse.Attach);
         request.AllowedLease = problem is null ? lease : 0;
         return problem;
     }
@@ -124,7 +138,8 @@ internal static class RequestAccess
             return null;
         }
 
-        return caller.Require(reads ? Permissions.Read : Permissions.Write) ?? CheckLease(request, caller, lease, use);
+        return caller.Require(reads ? Permissions.Read : Permissions.Write)
+            ?? CheckLeaseScopes(request, caller, lease, use);
     }
 
     /// <summary>
@@ -179,24 +194,39 @@ internal static class RequestAccess
     ) => caller.Require(table, keys) ?? CheckLease(request, caller, lease);
 
     /// <summary>Checks a feed of a table's changes; a null table means all tables.</summary>
-    public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix) =>
-        (caller.IsLimited, table) switch
+    public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix)
+    {
+        // Only administrators may follow the identity providers.
+        if (table == SystemTables.Issuers)
         {
-            // Only administrators may follow the identity providers.
-            (_, SystemTables.Issuers) => caller.Require(Right.Admin),
-            (false, _) => null,
-            (_, null) => caller.OutOfScope("all tables: state table, and prefix"),
-            _ => caller.Require(table, KeyRange.Prefix(prefix)),
-        };
+            return caller.Require(Right.Admin);
+        }
+
+        if (!caller.IsLimited)
+        {
+            return null;
+        }
+
+        return table is null
+            ? caller.OutOfScope("all tables: state table, and prefix")
+            : caller.Require(table, KeyRange.Prefix(prefix));
+    }
 
     /// <summary>Checks a lock, and the rows that it will guard.</summary>
-    public static Problem? CheckLock(Caller caller, string name, IEnumerable<Guard> guards) =>
-        !caller.IsLimited
-            ? null
-            : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
-                ?? guards
-                    .Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix))))
-                    .FirstOrDefault(problem => problem is not null);
+    public static Problem? CheckLock(Caller caller, string name, IEnumerable<Guard> guards)
+    {
+        if (!caller.IsLimited)
+        {
+            return null;
+        }
+
+        return caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
+            ?? FirstProblem(
+                guards.Select(guard =>
+                    caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))
+                )
+            );
+    }
 
     /// <summary>Checks the release of a lock, and the rows that it will no longer guard.</summary>
     public static Problem? CheckRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
@@ -206,24 +236,29 @@ internal static class RequestAccess
     public static Problem? CheckLocks(Caller caller, byte[]? prefix) =>
         caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
 
-    private static Problem? CheckLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
+    /// <summary>Checks a limited caller against the lease's creator and the rows that are on it.</summary>
+    private static Problem? CheckLeaseScopes(RequestContext request, Caller caller, long lease, LeaseUse use) =>
         !caller.IsLimited || request.Node.LeaseScopes.Allows(request.Node, caller, lease, use)
             ? null
             : caller.OutOfScope($"all rows of lease {lease}, or for the scopes of its creator");
 
-    private static Problem? Check(
+    private static Problem? CheckKeysAndLeases(
         RequestContext request,
         Caller caller,
         IEnumerable<TouchedKeys> touched,
         IEnumerable<long> leases
-    ) =>
-        touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)
-        ?? (
-            caller.IsLimited
-                ? leases
-                    .Distinct()
-                    .Select(lease => CheckLease(request, caller, lease))
-                    .FirstOrDefault(problem => problem is not null)
-                : null
-        );
+    )
+    {
+        if (FirstProblem(touched.Select(caller.Require)) is { } forbidden)
+        {
+            return forbidden;
+        }
+
+        return caller.IsLimited
+            ? FirstProblem(leases.Distinct().Select(lease => CheckLease(request, caller, lease)))
+            : null;
+    }
+
+    private static Problem? FirstProblem(IEnumerable<Problem?> checks) =>
+        checks.FirstOrDefault(problem => problem is not null);
 }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -24,30 +25,34 @@ internal static class SiteRights
             .SharedTables(rows, request.Node.Definitions)
             .Where(table => table.Definition.Sites.Contains(site.Name))
             .ToList();
-        // SiteRow.Read is null for a site that this cluster does not know, as after its removal. Idempotency keys
-        // normally have a namespace for each set of scopes. Here OutcomeOwner fixes it, because another table may be
-        // shared between a write and its retry.
-        return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
-            ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, Prefix: ""))]) with
-            {
-                OutcomeOwner = $"$site {site.Name}",
-                IsSite = true,
-            }
-            : null;
+        if (shared.Count == 0 || !IsLinked(rows, site))
+        {
+            return null;
+        }
+
+        // The namespace of idempotency keys normally depends on the scopes. OutcomeOwner fixes it, because another
+        // table may be shared between a write and its retry.
+        var writer = site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, Prefix: ""))]);
+        return writer with { OutcomeOwner = $"$site {site.Name}", IsSite = true };
     }
 
     /// <summary>For a request of rows: the token may write the table, if that is shared with its site.</summary>
     public static Caller? ForRows(RequestContext request, Caller site, string table)
     {
         using var rows = request.ReadRows();
-        return
-            request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name)
-                == true
-            && SiteRow.Read(rows, site.Name) is not null
-            ? site.LimitedTo(Right.Write, [new Scope(table, Prefix: "")]) with
-            {
-                IsSite = true,
-            }
-            : null;
+        var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
+        var isSharedWithSite = found is not null && found.Definition.Sites.Contains(site.Name);
+        if (!isSharedWithSite || !IsLinked(rows, site))
+        {
+            return null;
+        }
+
+        return site.LimitedTo(Right.Write, [new Scope(table, Prefix: "")]) with
+        {
+            IsSite = true,
+        };
     }
+
+    /// <summary>Whether this cluster knows the site. A table may still name a site that was removed.</summary>
+    private static bool IsLinked(IRowReader rows, Caller site) => SiteRow.Read(rows, site.Name) is not null;
 }

@@ -79,16 +79,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     {
         using var json = JsonDocument.Parse(stored);
         var root = json.RootElement;
-        var on = root.TryGetProperty("on", out var list)
-            ? list.EnumerateArray()
-                .Select(item =>
-                    // Read returns an error, or null.
-                    Scope.Read(item.GetString()!, out var scope)
-                        is null
-                        ? scope
-                        : throw new InvariantException("a stored token is for tables")
-                )
-            : [];
+        var on = root.TryGetProperty("on", out var list) ? list.EnumerateArray().Select(ReadStoredScope) : [];
         var reader = new ObjectReader(root);
         return new TokenRow(
             Rights.Read(root.GetProperty("role").GetString())
@@ -107,6 +98,12 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                 ? new(salt.GetString()!, root.GetProperty("rounds").GetInt32())
                 : null,
         };
+    }
+
+    private static Scope ReadStoredScope(JsonElement text)
+    {
+        var error = Scope.Read(text.GetString()!, out var scope);
+        return error is null ? scope : throw new InvariantException("a stored token is for tables");
     }
 
     /// <summary>Serializes the token for its row.</summary>

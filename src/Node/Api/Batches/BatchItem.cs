@@ -48,10 +48,11 @@ internal sealed class BatchItem : Change
             // A state version is the number of an entry format. The item needs the newest format that any of its
             // conditions and operations needs. Every version supports the format of plain transactions.
             var ofConditions = _input.If.Any(condition => condition.ComparesAmount) ? EntryFormats.OfAmounts : (byte)0;
-            var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
+            var withThen = _input.Then.Aggregate(ofConditions, NewerFormat);
+            var format = _input.Else.Aggregate(withThen, NewerFormat);
             return format > EntryFormats.OfTransactions ? format : (byte)0;
 
-            static byte Later(byte format, OperationInput operation) =>
+            static byte NewerFormat(byte format, OperationInput operation) =>
                 Math.Max(format, operation.Parsed.OldestFormat());
         }
     }
@@ -81,37 +82,16 @@ internal sealed class BatchItem : Change
         TransactionInput input;
         if (reader.Has("op"))
         {
-            if (OperationInput.Read(reader, path, maxValueLength, out singleOperation) is { } fault)
+            if (ReadSingleOperation(reader, path, maxValueLength, out singleOperation) is { } fault)
             {
                 return fault;
             }
 
-            if (singleOperation.Head.Form.Effect != OperationEffect.WritesRow)
-            {
-                return new ValidationError(
-                    JsonPaths.Join(path, "op"),
-                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, "
-                        + $"or is a transaction"
-                );
-            }
-
-            // A single operation becomes a transaction without conditions and without an else branch.
-            input = new TransactionInput([], [singleOperation], []) { Path = path };
+            input = new TransactionInput(If: [], Then: [singleOperation], Else: []) { Path = path };
         }
-        else if (TransactionInput.Read(reader, maxValueLength, out input, path) is { } fault)
+        else if (ReadTransaction(reader, path, maxValueLength, out input) is { } fault)
         {
             return fault;
-        }
-        else if (input.Then.IsEmpty && input.Else.IsEmpty)
-        {
-            return new ValidationError(path, "writes nothing: it has an op, or is a transaction with then or else");
-        }
-        else if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
-        {
-            return new ValidationError(
-                JsonPaths.Join(read.Path, "op"),
-                $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own"
-            );
         }
 
         var text = JsonMarshal.GetRawUtf8Value(json);
@@ -187,6 +167,56 @@ internal sealed class BatchItem : Change
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
+    }
+
+    /// <summary>Parses an item of the form <c>{"op":…}</c>, which must write exactly one row.</summary>
+    private static ValidationError? ReadSingleOperation(
+        ObjectReader reader,
+        string path,
+        int maxValueLength,
+        out OperationInput operation
+    )
+    {
+        if (OperationInput.Read(reader, path, maxValueLength, out operation) is { } fault)
+        {
+            return fault;
+        }
+
+        return operation.Head.Form.Effect == OperationEffect.WritesRow
+            ? null
+            : new ValidationError(
+                JsonPaths.Join(path, "op"),
+                $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
+            );
+    }
+
+    /// <summary>Parses an item of the form <c>{"if":…,"then":…,"else":…}</c>, which must write and not read.</summary>
+    private static ValidationError? ReadTransaction(
+        ObjectReader reader,
+        string path,
+        int maxValueLength,
+        out TransactionInput input
+    )
+    {
+        if (TransactionInput.Read(reader, maxValueLength, out input, path) is { } fault)
+        {
+            return fault;
+        }
+
+        if (input.Then.IsEmpty && input.Else.IsEmpty)
+        {
+            return new ValidationError(path, "writes nothing: it has an op, or is a transaction with then or else");
+        }
+
+        if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
+        {
+            return new ValidationError(
+                JsonPaths.Join(read.Path, "op"),
+                $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own"
+            );
+        }
+
+        return null;
     }
 
     /// <summary>Encodes a put or a delete in <c>kv</c> directly, because it needs no transaction around it.</summary>

@@ -59,25 +59,28 @@ internal static class BatchWrite
     }
 
     /// <summary>
-    /// Proposes the items on this node, which leads. Proposals are deferred, so that many items share one log entry.
+    /// Proposes the items on this node, which leads. Their proposals are deferred: consensus collects them until
+    /// <c>ProposeDeferred</c> is called, so that many items share one log entry.
     /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
-        // Some items may need a newer state version (0: any will do). AllowAsync checks that, and raises it if it can.
-        if (items.Max(item => item.OldestVersion) is > 0 and var needed)
+        // Raise the state version now if an item needs that (0: none does). Otherwise that item would wait for the
+        // raise, and later items would overtake it. If this fails, each such item gets its own error.
+        var neededVersion = items.Max(item => item.OldestVersion);
+        if (neededVersion > 0)
         {
-            // The result is ignored here, because each item that needs the version gets its own error.
-            _ = await request.Node.Consensus.AllowAsync(needed, deadline.Token);
+            _ = await request.Node.Consensus.AllowAsync(neededVersion, deadline.Token);
         }
 
         var decisions = new Task<Decision>[items.Length];
-        // A merged row may have MaxItems elements, and each takes at least a byte. So this many unapplied bytes add at
-        // most a quarter of that limit.
+
+        // A patch of a merged row is checked against a limit of MaxItems elements, but only in the stored row. Each
+        // element takes at least a byte, so unapplied items of this length can add at most a quarter of the limit.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
-            // A large removal gets an entry of its own, between the items before it and those after it. A patch also
-            // waits for the earlier items if they add too much to its row (see PendingGrowth).
+            // A large removal gets an entry of its own, between the items before it and those after it. Add returns
+            // true for a patch whose row has too many unapplied bytes.
             var isLarge = IsLargeRemoval(request, items[at]);
             var mustWaitForEarlierItems = growth.Add(items[at]) || isLarge;
             if (mustWaitForEarlierItems)
@@ -157,17 +160,15 @@ internal static class BatchWrite
             }
 
             // TryWriteAsync returns null if the batch must be tried again.
-            if (
-                await Forwarding.TryWriteAsync(
-                    request,
-                    body,
-                    deadline,
-                    tries,
-                    isRejectedHere: leads,
-                    new ForwardedItems(items)
-                ) is
-                { } result
-            )
+            var result = await Forwarding.TryWriteAsync(
+                request,
+                body,
+                deadline,
+                tries,
+                isRejectedHere: leads,
+                new ForwardedItems(items)
+            );
+            if (result is not null)
             {
                 await request.RespondAsync(result);
                 return;
@@ -185,6 +186,7 @@ internal static class BatchWrite
         Decision decision
     )
     {
+        // A retry under the same idempotency key gets Replayed, which wraps the outcome of the first attempt.
         var done = (decision.Proposal as Proposal.Done)?.Outcome;
         var outcome = (done as Outcome.Replayed)?.First ?? done;
         var problem =

@@ -69,17 +69,20 @@ internal static class BackupRequest
         CopyBackupOptions options
     )
     {
-        Problem? problem;
+        Problem? problem = null;
         PreparedBackup? backup;
         try
         {
-            (problem, backup) = since is { } revision
-                ? PrepareIncrement(
-                    request,
-                    revision,
-                    await request.Node.Backups.GatherLeaderlessRowsAsync(request.Aborted, options)
-                )
-                : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, options));
+            if (since is { } revision)
+            {
+                // The change log lacks the tables without a leader, so an increment gets their rows separately.
+                var leaderlessRows = await request.Node.Backups.GatherLeaderlessRowsAsync(request.Aborted, options);
+                problem = PrepareIncrement(request, revision, leaderlessRows, out backup);
+            }
+            else
+            {
+                backup = await request.Node.Backups.PrepareFullAsync(request.Aborted, options);
+            }
         }
         catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
         {
@@ -99,37 +102,39 @@ internal static class BackupRequest
         }
     }
 
-    private static (Problem? Problem, PreparedBackup? Backup) PrepareIncrement(
+    /// <returns>The error if this node can't build on that revision; otherwise null.</returns>
+    private static Problem? PrepareIncrement(
         RequestContext request,
         long since,
-        BackupReplicas? replicas
+        BackupReplicas? leaderlessRows,
+        out PreparedBackup? backup
     )
     {
-        var backup = request.Node.Backups.PrepareIncrement(since, replicas, out var rejection);
-        return rejection switch
+        backup = request.Node.Backups.PrepareIncrement(since, leaderlessRows, out var rejection);
+        if (rejection is null)
         {
-            null => (null, backup),
-            { Oldest: { } oldest } => (
-                new Problem(
-                    ProblemCode.Compacted,
-                    $"revision {since} was compacted, so what happened since is not known; "
-                        + $"the oldest revision that an increment can "
-                        + $"build on is {oldest}: take a full backup",
-                    Since
-                )
-                {
-                    OldestRevision = oldest,
-                },
-                null
-            ),
-            _ => (
-                Problem.Malformed(
-                    Since,
-                    $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"
-                ),
-                null
-            ),
-        };
+            return null;
+        }
+
+        // The revision is either too old, and then the rejection has the oldest one that is retained, or too new.
+        backup = null;
+        if (rejection.Oldest is { } oldest)
+        {
+            return new Problem(
+                ProblemCode.Compacted,
+                $"revision {since} was compacted, so what happened since is not known; "
+                    + $"the oldest revision that an increment can build on is {oldest}: take a full backup",
+                Since
+            )
+            {
+                OldestRevision = oldest,
+            };
+        }
+
+        return Problem.Malformed(
+            Since,
+            $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"
+        );
     }
 
     /// <summary>Waits until this replica is as fresh as the caller requires. Returns the error, or null.</summary>

@@ -32,34 +32,37 @@ internal static class ClusterRequests
         LeaderPath.RunAsync(
             request,
             async (request, cancellation) =>
-                (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
-                {
-                    // No change was requested.
-                    null => new Result.MembersListed(Members(request.Node), IsAdded: false),
-                    MembershipResponse.Done done => new Result.MembersListed(
-                        Members(request.Node) with
-                        {
-                            Warning = done.Warning,
-                        },
-                        IsAdded: done.Changed && change is MemberChange.Add
+                change is null
+                    ? new Result.MembersListed(Members(request.Node), IsAdded: false)
+                    : ResultOf(
+                        request.Node,
+                        change,
+                        await request.Node.Consensus.ChangeMembersAsync(change, cancellation)
                     ),
-                    // A null result makes LeaderPath find the leader, and forward the request.
-                    MembershipResponse.NotLeader => null,
-                    // The state version can't be raised until an operator has upgraded the older members, so a client's
-                    // retries would only delay this error.
-                    MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld } old
-                        when change is MemberChange.Raise => new Result.Rejected(
-                        ProblemOf(old) with
-                        {
-                            Retryable = false,
-                        }
-                    ),
-                    var response => new Result.Rejected(ProblemOf(response)),
-                },
             body,
             // A retry of a change whose outcome is unknown might apply it twice.
             isIdempotent: false
         );
+
+    /// <summary>The result of a change; null if this node does not lead, so that the request is forwarded.</summary>
+    private static Result? ResultOf(NodeServices node, MemberChange change, MembershipResponse response)
+    {
+        switch (response)
+        {
+            case MembershipResponse.Done done:
+                var members = Members(node) with { Warning = done.Warning };
+                return new Result.MembersListed(members, IsAdded: done.Changed && change is MemberChange.Add);
+            case MembershipResponse.NotLeader:
+                return null;
+            case MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld }
+                when change is MemberChange.Raise:
+                // The state version can't be raised until an operator has upgraded the older members, so a client's
+                // retries would only delay this error.
+                return new Result.Rejected(ProblemOf(response) with { Retryable = false });
+            default:
+                return new Result.Rejected(ProblemOf(response));
+        }
+    }
 
     /// <summary>The members, as this node knows them.</summary>
     public static MembersBody Members(NodeServices node)

@@ -20,8 +20,8 @@ internal static class LeadershipRequests
             return;
         }
 
-        var result =
-            to is not null && ClusterRequests.MemberOf(request.Node, to) is null ? NoMember(to) : (Result?)null;
+        var isUnknownMember = to is not null && ClusterRequests.MemberOf(request.Node, to) is null;
+        Result? result = isUnknownMember ? NoMember(to!) : null;
         using var deadline = request.StartDeadline();
         try
         {
@@ -91,18 +91,18 @@ internal static class LeadershipRequests
             return ResultOf(node, new LeadershipResult.Done(leader));
         }
 
-        if (leader.Id != node.Options.Node)
+        if (leader.Id == node.Options.Node)
         {
-            if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
+            var result = await node.Consensus.HandOverAsync(to, deadline.Token);
+            if (result is not LeadershipResult.NotLeader)
             {
-                return new Result.RespondedElsewhere();
+                return ResultOf(node, result);
             }
         }
-        else if (
-            await node.Consensus.HandOverAsync(to, deadline.Token) is var result and not LeadershipResult.NotLeader
-        )
+        else if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
         {
-            return ResultOf(node, result);
+            // The leader's response has already been passed to the client.
+            return new Result.RespondedElsewhere();
         }
 
         // The leader did not respond, or this node has just stopped leading. Wait briefly for a new leader.

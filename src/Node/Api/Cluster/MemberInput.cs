@@ -66,29 +66,37 @@ internal static class MemberInput
             );
         }
 
-        Uri? url = null;
-        PeerAddress? peer = null;
-        var promotion = Promotion.Auto;
-        var problem = !NodeName.IsValid(fields["id"])
-            ? Problem.Malformed("id", $"the id '{fields["id"]}' is not a valid name: {NodeName.Form}")
-            : null;
-        problem ??=
-            ReadUrl(fields["url"], out url)
-            ?? ReadPeer(fields["peer"], out peer)
-            ?? ReadPromotion(fields, out promotion);
-        problem ??=
-            fields.GetValueOrDefault("role", "learner") == "learner"
-                ? null
-                : Problem.Malformed(
-                    "role",
-                    "a new member begins in the role of a learner; it is given a vote when it has caught up"
-                );
-        if (problem is null)
+        var id = fields["id"];
+        if (!NodeName.IsValid(id))
         {
-            addition = new MemberChange.Add(new Member(fields["id"], url!, peer!), promotion);
+            return Problem.Malformed("id", $"the id '{id}' is not a valid name: {NodeName.Form}");
         }
 
-        return problem;
+        if (ReadUrl(fields["url"], out var url) is { } badUrl)
+        {
+            return badUrl;
+        }
+
+        if (ReadPeer(fields["peer"], out var peer) is { } badPeer)
+        {
+            return badPeer;
+        }
+
+        if (ReadPromotion(fields, out var promotion) is { } badPromotion)
+        {
+            return badPromotion;
+        }
+
+        if (fields.GetValueOrDefault("role", "learner") != "learner")
+        {
+            return Problem.Malformed(
+                "role",
+                "a new member begins in the role of a learner; it is given a vote when it has caught up"
+            );
+        }
+
+        addition = new MemberChange.Add(new Member(id, url, peer), promotion ?? Promotion.Auto);
+        return null;
     }
 
     /// <summary>Reads what is to change about a member.</summary>
@@ -99,42 +107,50 @@ internal static class MemberInput
     )
     {
         alteration = null;
-        Uri? url = null;
-        PeerAddress? peer = null;
-        MemberRole? role = null;
-        var promotion = Promotion.Auto;
         if (fields.GetValueOrDefault("id", id) != id)
         {
             return Problem.Malformed("id", "a member keeps its id");
         }
 
-        var problem =
-            fields.Count == 0
-                ? Problem.Malformed("body", "the body changes nothing: state url, peer, role, promote, zone or weight")
-                : null;
-        problem ??= fields.TryGetValue("url", out var urlText) ? ReadUrl(urlText, out url) : null;
-        problem ??= fields.TryGetValue("peer", out var peerText) ? ReadPeer(peerText, out peer) : null;
-        problem ??= ReadPromotion(fields, out promotion);
-        if (problem is null && fields.TryGetValue("role", out var roleText))
+        if (fields.Count == 0)
         {
-            role = MemberWords.Role(roleText);
-            problem = role is null
-                ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{roleText}'")
-                : null;
+            return Problem.Malformed(
+                "body",
+                "the body changes nothing: state url, peer, role, promote, zone or weight"
+            );
         }
 
-        if (problem is null)
+        // What the body does not have stays null, and so unchanged.
+        Uri? url = null;
+        if (fields.TryGetValue("url", out var urlText) && ReadUrl(urlText, out url) is { } badUrl)
         {
-            alteration = new MemberChange.Alter(id)
-            {
-                Url = url,
-                Peer = peer,
-                Role = role,
-                Promotion = fields.ContainsKey("promote") ? promotion : null,
-            };
+            return badUrl;
         }
 
-        return problem;
+        PeerAddress? peer = null;
+        if (fields.TryGetValue("peer", out var peerText) && ReadPeer(peerText, out peer) is { } badPeer)
+        {
+            return badPeer;
+        }
+
+        if (ReadPromotion(fields, out var promotion) is { } badPromotion)
+        {
+            return badPromotion;
+        }
+
+        if (ReadRole(fields, out var role) is { } badRole)
+        {
+            return badRole;
+        }
+
+        alteration = new MemberChange.Alter(id)
+        {
+            Url = url,
+            Peer = peer,
+            Role = role,
+            Promotion = promotion,
+        };
+        return null;
     }
 
     /// <summary>Whether a body specifies the member's zone or weight for placed tables.</summary>
@@ -187,18 +203,31 @@ internal static class MemberInput
             ? Problem.Malformed("peer", $"the peer '{text}' {error}")
             : null;
 
-    private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion promotion)
+    /// <summary>Reads the field <c>promote</c>. The value is null if the body has none.</summary>
+    private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion? promotion)
     {
-        promotion = Promotion.Auto;
+        promotion = null;
         if (!fields.TryGetValue("promote", out var text))
         {
             return null;
         }
 
-        // The enum starts at 1, so its default value stands for an unknown word.
-        promotion = MemberWords.Promotion(text) ?? default;
-        return promotion == default
+        promotion = MemberWords.Promotion(text);
+        return promotion is null
             ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'")
             : null;
+    }
+
+    /// <summary>Reads the field <c>role</c>. The value is null if the body has none.</summary>
+    private static Problem? ReadRole(Dictionary<string, string> fields, out MemberRole? role)
+    {
+        role = null;
+        if (!fields.TryGetValue("role", out var text))
+        {
+            return null;
+        }
+
+        role = MemberWords.Role(text);
+        return role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{text}'") : null;
     }
 }

@@ -23,11 +23,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public Problem? Check(RequestContext request, out long revision)
     {
         revision = 0;
-        if (
-            request.Caller is { } caller
-            && (caller.Require(Right.Read) ?? RequestAccess.CheckFeed(caller, Filter.TableName, Filter.Prefix))
-                is { } forbidden
-        )
+        if (request.Caller is { } caller && Authorize(caller) is { } forbidden)
         {
             return forbidden;
         }
@@ -66,13 +62,14 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return new Problem(ProblemCode.NotCaughtUp, Behind) { Retryable = true };
         }
 
-        // From 0 and null start at the newest revision, which is never compacted.
-        return (ResumeAt?.Revision ?? From) is > 0 and var from && from < view.OldestRevision
-            ? Compacted(from, view.OldestRevision, FromField) with
-            {
-                Revision = revision,
-            }
-            : null;
+        // With From 0 or null, a feed starts at the newest revision, which is never compacted.
+        var start = ResumeAt?.Revision ?? From ?? 0;
+        if (start > 0 && start < view.OldestRevision)
+        {
+            return Compacted(start, view.OldestRevision, FromField) with { Revision = revision };
+        }
+
+        return null;
     }
 
     /// <summary>
@@ -118,22 +115,27 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             : Feed.From(node.Feeds, request.BudgetOwner, Filter, FirstRevision(node.Store, revision), envelope);
     }
 
-    /// <summary>
-    /// The revision to start from. Clients follow the table of locks from the fence that they were given. After a
-    /// restore or a recovery, fences are offset far beyond every revision, so a fence is converted to the revision of
-    /// its grant.
-    /// </summary>
+    private Problem? Authorize(Caller caller) =>
+        caller.Require(Right.Read) ?? RequestAccess.CheckFeed(caller, Filter.TableName, Filter.Prefix);
+
+    /// <summary>The revision to start from, given the node's newest one.</summary>
     private long FirstRevision(IStateMachine store, long revision)
     {
-        // Only a number beyond the next revision, in the table of locks, can be such a fence.
-        if (From is not { } from || from <= revision + 1 || Filter.TableName != SystemTables.Locks)
-        {
-            return From ?? revision + 1;
-        }
+        var next = revision + 1;
+        var from = From ?? next;
+        var mayBeFence = from > next && Filter.TableName == SystemTables.Locks;
+        return mayBeFence ? RevisionOfFence(store, from) : from;
+    }
 
+    /// <summary>
+    /// Clients follow the table of locks from the fence that they were given. A fence is the revision of its grant,
+    /// plus an offset that is far beyond every revision after a restore or a recovery. This removes the offset.
+    /// </summary>
+    private static long RevisionOfFence(IStateMachine store, long fence)
+    {
         using var view = store.Read();
         var offset = Notes.IdOffsetOf(view);
-        return from > offset ? from - offset : from;
+        return fence > offset ? fence - offset : fence;
     }
 
     /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>

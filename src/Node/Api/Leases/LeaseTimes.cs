@@ -57,8 +57,7 @@ internal sealed class LeaseTimes
         var mayBeStale = request.Options.Consistency != ReadConsistency.Linearizable;
         if (mayBeStale)
         {
-            // Use the cached times, and leave only the other leases for the leader.
-            needed.RemoveWhere(id => FindCached(node.Time, id) is { } left && times.TryAdd(id, left));
+            TakeFromCache(node.Time, needed, times);
         }
 
         // Query the leader for the rest. A read that may be stale does not wait for a leader that has just failed to
@@ -96,8 +95,8 @@ internal sealed class LeaseTimes
     }
 
     /// <summary>
-    /// Adds a response to <paramref name="times"/>. A lease that the leader does not list has ended, unless the leader
-    /// has yet to apply its grant.
+    /// Adds a response to <paramref name="times"/>. A requested lease that the leader does not list has ended, and gets
+    /// 0. That holds only if the leader has reached <paramref name="revision"/>, by which all of them were created.
     /// </summary>
     private static void AddTimes(
         Dictionary<long, long> times,
@@ -106,10 +105,12 @@ internal sealed class LeaseTimes
         Result.LeasesListed response
     )
     {
-        // First mark all as ended; the second loop overwrites those that the leader lists.
-        foreach (var id in response.Revision >= revision ? requested : [])
+        if (response.Revision >= revision)
         {
-            times[id] = 0;
+            foreach (var id in requested)
+            {
+                times[id] = 0;
+            }
         }
 
         foreach (var lease in response.Items)
@@ -170,14 +171,22 @@ internal sealed class LeaseTimes
     private bool FailedRecently(TimeProvider time, Member leader) =>
         _lastFailure is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
 
+    // Moves the leases that are cached from those that are needed to the times.
+    private void TakeFromCache(TimeProvider time, HashSet<long> needed, Dictionary<long, long> times) =>
+        needed.RemoveWhere(id => FindCached(time, id) is { } left && times.TryAdd(id, left));
+
     // The cached time less its age; null if there is none, it is too old, or it has run out.
-    private long? FindCached(TimeProvider time, long id) =>
-        _cache.TryGetValue(id, out var cached)
-        && time.GetElapsedTime(cached.At) is var age
-        && age < _cacheLifetime
-        && age.TotalMilliseconds < cached.Ms
-            ? cached.Ms - (long)age.TotalMilliseconds
-            : null;
+    private long? FindCached(TimeProvider time, long id)
+    {
+        if (!_cache.TryGetValue(id, out var cached))
+        {
+            return null;
+        }
+
+        var age = time.GetElapsedTime(cached.At);
+        var isUsable = age < _cacheLifetime && age.TotalMilliseconds < cached.Ms;
+        return isUsable ? cached.Ms - (long)age.TotalMilliseconds : null;
+    }
 
     private void AddToCache(Result.LeasesListed response, long at)
     {

@@ -7,13 +7,24 @@ namespace RaftCluster.Node.Api;
 /// Acquires a lock, or waits in its queue. One request can take several attempts, as when the leader changes: the
 /// caller runs the write again while <see cref="NeedsAnotherAttempt"/> is true.
 /// </summary>
+/// <remarks>
+/// An attempt proposes one operation, and <see cref="Conclude"/> continues by its result:
+/// <list type="bullet">
+/// <item>The owner holds the lock: <see cref="ConfirmAsync"/> makes sure that its lease is alive.</item>
+/// <item>Another owner holds it: the request is rejected.</item>
+/// <item>
+/// The owner is queued: <see cref="WaitAsync"/> waits for the grant, and <see cref="LeaveAsync"/> gives up.
+/// </item>
+/// </list>
+/// Both a grant and a position in the queue last only as long as the owner's lease.
+/// </remarks>
 internal sealed class LockAcquisition : Write, IDisposable
 {
     private readonly RequestContext _request;
     private readonly Operation.AcquireLock _acquire;
 
     // How long the owner wants to wait in the queue, and the timeout of the request with all its attempts.
-    private readonly TimeSpan _wait;
+    private readonly TimeSpan _maxQueueTime;
     private readonly TimeSpan _timeLimit;
     private readonly long _startedAt;
 
@@ -29,7 +40,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         _request = request;
         _acquire = acquire;
-        _wait = wait;
+        _maxQueueTime = wait;
         _timeLimit = request.Options.Wait;
         _startedAt = request.Node.Time.GetTimestamp();
     }
@@ -112,21 +123,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             case OperationResult.LockHeld held:
                 return new Result.Pending(ConfirmAsync(held, outcome.Revision));
             case OperationResult.LockTaken taken:
-                _visit?.Responded();
-                return new Result.Rejected(
-                    LeaseChecks.Held(
-                        taken.Holder,
-                        taken.Fence,
-                        taken.SinceMicros,
-                        outcome.Revision,
-                        _acquire.Queue
-                            ? "the lock is held, and its queue is full"
-                            : "the lock is held; with wait=30s the request would wait for it"
-                    ) with
-                    {
-                        Retryable = true,
-                    }
-                );
+                return RejectTaken(taken, outcome.Revision);
             case OperationResult.LockQueued queued:
                 return new Result.Pending(WaitAsync(queued));
             default:
@@ -143,13 +140,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     // Waits in the lock's queue until the owner holds the lock, loses its position, or the leader changes.
     private async Task<Result> WaitAsync(OperationResult.LockQueued queued)
     {
-        // Reserve some time to leave the queue and respond before the request times out: half a second, or a quarter of
-        // a short timeout.
-        var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
-        var waitLeft = _wait - Elapsed;
-        var requestLeft = _request.Options.Wait - reserve;
-        var left = waitLeft < requestLeft ? waitLeft : requestLeft;
-        using var limit = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, Node.Time);
+        using var limit = new CancellationTokenSource(QueueTimeLeft(), Node.Time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(
             limit.Token,
             _request.Aborted,
@@ -170,16 +161,9 @@ internal sealed class LockAcquisition : Write, IDisposable
                         granted.Revision
                     );
                 case LockWaitResult.Lost:
+                    const string Gone = "the position in the queue is gone: its lease has ended";
                     _visit?.Responded();
-                    return new Result.Rejected(
-                        LeaseChecks.Held(
-                            queued.Holder,
-                            queued.Fence,
-                            queued.SinceMicros,
-                            Node.Store.Applied.Revision,
-                            "the position in the queue is gone: its lease has ended"
-                        )
-                    );
+                    return new Result.Rejected(HeldByOther(queued, Node.Store.Applied.Revision, Gone));
                 default:
                     // This node no longer leads.
                     return RetryOnNewLeader();
@@ -189,6 +173,19 @@ internal sealed class LockAcquisition : Write, IDisposable
         {
             return await LeaveAsync(queued);
         }
+    }
+
+    /// <summary>
+    /// How long the owner may still wait in the queue. The request keeps some time to leave the queue and respond: half
+    /// a second, or a quarter of a short timeout.
+    /// </summary>
+    private TimeSpan QueueTimeLeft()
+    {
+        var timeToRespond = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
+        var queueLeft = _maxQueueTime - Elapsed;
+        var requestLeft = _request.Options.Wait - timeToRespond;
+        var left = queueLeft < requestLeft ? queueLeft : requestLeft;
+        return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
     /// <summary>
@@ -227,16 +224,9 @@ internal sealed class LockAcquisition : Write, IDisposable
         {
             // The owner keeps its position as long as its lease lives, and continues to wait at another node.
             _visit?.Responded();
-            return new Result.Rejected(
-                new Problem(
-                    ProblemCode.CommitTimeout,
-                    "this node stops; the owner keeps its position in the queue when it retries at another "
-                        + "node under the same name"
-                )
-                {
-                    Outcome = ProblemOutcome.Unknown,
-                    Retryable = true,
-                }
+            return OutcomeUnknown(
+                "this node stops; the owner keeps its position in the queue when it retries at another "
+                    + "node under the same name"
             );
         }
 
@@ -252,30 +242,13 @@ internal sealed class LockAcquisition : Write, IDisposable
             case LockExit.Left left:
                 _visit?.Responded();
                 _request.IsFresh = true;
-                return new Result.Rejected(
-                    LeaseChecks.Held(
-                        queued.Holder,
-                        queued.Fence,
-                        queued.SinceMicros,
-                        left.Revision,
-                        "the lock did not become free in time"
-                    ) with
-                    {
-                        Retryable = true,
-                    }
-                );
+                var timedOut = HeldByOther(queued, left.Revision, "the lock did not become free in time");
+                return new Result.Rejected(timedOut with { Retryable = true });
             default:
                 _visit?.Responded();
-                return new Result.Rejected(
-                    new Problem(
-                        ProblemCode.CommitTimeout,
-                        "the wait timed out, but it is unknown whether the queue was left: "
-                            + "the same owner may retry, or its lease ends"
-                    )
-                    {
-                        Outcome = ProblemOutcome.Unknown,
-                        Retryable = true,
-                    }
+                return OutcomeUnknown(
+                    "the wait timed out, but it is unknown whether the queue was left: "
+                        + "the same owner may retry, or its lease ends"
                 );
         }
     }
@@ -286,8 +259,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// </summary>
     private async Task<Result> ConfirmAsync(OperationResult.LockHeld held, long revision)
     {
-        // A lease's id is the revision that created it. A stored outcome of an earlier request does not prove that the
-        // lease is alive, even if it is newer than the rows that this leader had when it prepared the attempt.
+        // A lease's id is the revision that created it, so this asks whether this very attempt has created it. A replay
+        // is the stored outcome of an earlier request, whose lease may have expired since, even if it is newer than
+        // the rows that this leader had when it prepared the attempt.
         var isNewLease = !_request.IsReplayed && held.Lease == revision && held.Lease > _revisionAtPrepare;
         if (isNewLease)
         {
@@ -314,15 +288,8 @@ internal sealed class LockAcquisition : Write, IDisposable
             case LeaseResponse.Absent when _request.IsReplayed:
                 return RejectLost(held.Fence);
             case var _ when deadline.IsExpired:
-                return new Result.Rejected(
-                    new Problem(
-                        ProblemCode.CommitTimeout,
-                        "the node could not confirm in time that the lock is still held: the same owner may retry"
-                    )
-                    {
-                        Outcome = ProblemOutcome.Unknown,
-                        Retryable = true,
-                    }
+                return OutcomeUnknown(
+                    "the node could not confirm in time that the lock is still held: the same owner may retry"
                 );
             case LeaseResponse.NotLeader:
                 return RetryOnNewLeader();
@@ -353,6 +320,24 @@ internal sealed class LockAcquisition : Write, IDisposable
         _visit?.Responded();
         return new Result.LockHeld(revision, _acquire.Name, _acquire.Owner, held, ttl);
     }
+
+    /// <summary>Rejects an owner that could not be queued, or did not want to wait.</summary>
+    private Result.Rejected RejectTaken(OperationResult.LockTaken taken, long revision)
+    {
+        _visit?.Responded();
+        var detail = _acquire.Queue
+            ? "the lock is held, and its queue is full"
+            : "the lock is held; with wait=30s the request would wait for it";
+        var held = LeaseChecks.Held(taken.Holder, taken.Fence, taken.SinceMicros, revision, detail);
+        return new Result.Rejected(held with { Retryable = true });
+    }
+
+    /// <summary>The error for a wait that has failed. It names the holder from when the wait began.</summary>
+    private static Problem HeldByOther(OperationResult.LockQueued queued, long revision, string detail) =>
+        LeaseChecks.Held(queued.Holder, queued.Fence, queued.SinceMicros, revision, detail);
+
+    private static Result.Rejected OutcomeUnknown(string detail) =>
+        new(new Problem(ProblemCode.CommitTimeout, detail) { Outcome = ProblemOutcome.Unknown, Retryable = true });
 
     /// <summary>
     /// Rejects a retry whose lock was acquired under its idempotency key and has since been lost. One key acquires a

@@ -30,47 +30,39 @@ internal abstract class ForwardedProposal
     /// </returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
-        // Session tokens depend on SessionOrigin, which a follower knows only once it has a write. Without it, this
-        // node can neither check the request's token, nor make one for the leader's revision.
-        if (request.Node.Consensus.SessionOrigin is null)
-        {
-            return null;
-        }
-
-        // The leader needs the request itself to trace it, or to wait for another durability than quorum.
-        if (
-            (NodeTrace.IsOn && IsTraced)
-            || request.Options.Durability != Durability.Quorum
-            || Transactions(request) is not { } transactions
-        )
+        if (NeedsWholeRequest(request) || Transactions(request) is not { } transactions)
         {
             return null;
         }
 
         var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, deadline);
-        switch (responses)
+        if (responses is null)
         {
-            case null:
-                // The transactions can't be forwarded like this, and nothing was proposed.
-                return null;
-            case var none when Array.TrueForAll(none, response => response is Proposal.NotLeader):
-                return Forwarded.NothingDone;
-            case var lost when Array.TrueForAll(lost, response => response is Proposal.Unknown):
-                return Forwarded.Unknown;
-            default:
-                // If this node can't interpret the responses, the request itself is forwarded. The leader then finds
-                // the outcome that this attempt stored, which is no replay for the client.
-                if (!await CanConcludeAsync(request, responses, deadline))
-                {
-                    request.HasOutcomeFromEarlierAttempt |=
-                        responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
-                    return null;
-                }
-
-                request.ForwardedTo = leader.Id;
-                await RespondAsync(request, responses);
-                return Forwarded.Answered;
+            // The transactions can't be forwarded like this, and nothing was proposed.
+            return null;
         }
+
+        if (Array.TrueForAll(responses, response => response is Proposal.NotLeader))
+        {
+            return Forwarded.NothingDone;
+        }
+
+        if (Array.TrueForAll(responses, response => response is Proposal.Unknown))
+        {
+            return Forwarded.Unknown;
+        }
+
+        if (!await CanConcludeAsync(request, responses, deadline))
+        {
+            // The request itself is forwarded next. If it has an idempotency key, the leader then finds the outcome
+            // that this attempt has stored. The client sees that for the first time, so it must not count as a replay.
+            request.HasOutcomeFromEarlierAttempt |= responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
+            return null;
+        }
+
+        request.ForwardedTo = leader.Id;
+        await RespondAsync(request, responses);
+        return Forwarded.Answered;
     }
 
     /// <summary>The transactions to propose; null if building them requires reading the rows.</summary>
@@ -89,4 +81,14 @@ internal abstract class ForwardedProposal
     /// <param name="request">The request.</param>
     /// <param name="responses">The result of each transaction.</param>
     protected abstract ValueTask RespondAsync(RequestContext request, Proposal[] responses);
+
+    private bool NeedsWholeRequest(RequestContext request)
+    {
+        // Session tokens depend on SessionOrigin, which a follower knows only once it has a write. Without it, this
+        // node can neither check the request's token, nor make one for the leader's revision.
+        var lacksSessionOrigin = request.Node.Consensus.SessionOrigin is null;
+
+        // The leader also needs the request itself to trace it, or to wait for another durability than quorum.
+        return lacksSessionOrigin || (NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum;
+    }
 }

@@ -19,7 +19,7 @@ internal static class Forwarding
     /// </summary>
     private static readonly TimeSpan _minTimeForRetry = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Result _responded = new Result.RespondedElsewhere();
+    private static readonly Result _relayed = new Result.RespondedElsewhere();
 
     /// <summary>
     /// Like <see cref="TryAsync"/>, for a write. A write that another node forwarded is not forwarded again, but it
@@ -60,10 +60,8 @@ internal static class Forwarding
     {
         var node = request.Node;
 
-        // An idempotent request, such as a wait for a lock, is not forwarded once its client is gone. Without this
-        // check it would be retried until its deadline. Ending is cancelled when this node is about to exit.
-        var isAbandoned = request.IsIdempotent && request.Aborted.IsCancellationRequested;
-        if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
+        var isRetry = tries > 0;
+        if (isRetry && ShouldStopRetrying(request))
         {
             return new Result.Rejected(TimedOut(request));
         }
@@ -76,11 +74,10 @@ internal static class Forwarding
                 : await leaderTask.AsTask().WaitAsync(node.Health.Ending);
             if (leader.Id == node.Options.Node)
             {
-                // Either this node has just become the leader, and can retry at once; or it accepts nothing because it
-                // is transferring leadership.
-                return isRejectedHere || node.Consensus.Leadership.Role != Role.Leader
-                    ? await BackOffAsync(request, leader, tries, deadline)
-                    : null;
+                // If this node has just become the leader, the caller can run the request here at once. Otherwise it
+                // accepts nothing for now, as while it transfers leadership.
+                var canServeNow = !isRejectedHere && node.Consensus.Leadership.Role == Role.Leader;
+                return canServeNow ? null : await BackOffAsync(request, leader, tries, deadline);
             }
 
             if (request.Options.NeverForward)
@@ -88,7 +85,7 @@ internal static class Forwarding
                 return new Result.Redirect(leader);
             }
 
-            if (tries > 0 && deadline.Remaining < _minTimeForRetry)
+            if (isRetry && deadline.Remaining < _minTimeForRetry)
             {
                 return new Result.Rejected(TimedOut(request));
             }
@@ -97,36 +94,21 @@ internal static class Forwarding
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
             var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
-            return forwarded switch
+            if (forwarded == Forwarded.Answered)
             {
                 // The leader's response has already been passed to the client.
-                Forwarded.Answered => _responded,
-                Forwarded.NothingDone => await BackOffAsync(request, leader, tries, deadline),
-                // In the remaining cases no response came, so the request is retried only if that is harmless.
-                _ when !request.MayChange => await BackOffAsync(request, leader, tries, deadline),
-                _ when request.IsIdempotent && !request.Aborted.IsCancellationRequested => await RetryInDoubtAsync(
-                    request,
-                    leader,
-                    tries,
-                    deadline
-                ),
-                _ when MayRetryWithKey(request, proposal, deadline) => await RetryInDoubtAsync(
-                    request,
-                    leader,
-                    tries,
-                    deadline
-                ),
-                _ => new Result.Rejected(
-                    new Problem(
-                        ProblemCode.CommitTimeout,
-                        $"no response came from the leader, {leader.Id}, after the write was sent to it"
-                    )
-                    {
-                        Outcome = ProblemOutcome.Unknown,
-                        Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
-                    }
-                ),
-            };
+                return _relayed;
+            }
+
+            if (forwarded == Forwarded.NothingDone || !request.MayChange)
+            {
+                return await BackOffAsync(request, leader, tries, deadline);
+            }
+
+            // A change was sent and no response came, so it may have been applied.
+            return IsSafeToResend(request, proposal, deadline)
+                ? await RetryInDoubtAsync(request, leader, tries, deadline)
+                : new Result.Rejected(OutcomeUnknown(request, leader));
         }
         catch (OperationCanceledException) when (deadline.IsExpired || node.Health.Ending.IsCancellationRequested)
         {
@@ -159,15 +141,37 @@ internal static class Forwarding
     }
 
     /// <summary>
-    /// Whether a single write with an idempotency key (<c>IsRetryable</c>) may be sent again after no response came.
-    /// The key keeps it from being applied twice. Only one such retry is made, which sets <c>MayBeApplied</c>.
+    /// Whether retries end before the deadline: this node is about to exit (<c>Ending</c>), or the client of an
+    /// idempotent request, such as a wait for a lock, is gone.
     /// </summary>
-    private static bool MayRetryWithKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
-        proposal is { IsSingleWrite: true }
-        && request.Options.IsRetryable
-        && !request.MayBeApplied
-        && !deadline.IsExpired
-        && !request.Aborted.IsCancellationRequested;
+    private static bool ShouldStopRetrying(RequestContext request) =>
+        (request.IsIdempotent && request.Aborted.IsCancellationRequested)
+        || request.Node.Health.Ending.IsCancellationRequested;
+
+    /// <summary>Whether a change that may have been applied can be sent again without being applied twice.</summary>
+    private static bool IsSafeToResend(RequestContext request, ForwardedProposal? proposal, Deadline deadline)
+    {
+        if (request.Aborted.IsCancellationRequested)
+        {
+            return false;
+        }
+
+        if (request.IsIdempotent)
+        {
+            return true;
+        }
+
+        // An idempotency key protects a single write. That is sent again only once: the retry sets MayBeApplied.
+        var isProtectedByKey = proposal is { IsSingleWrite: true } && request.Options.IsRetryable;
+        return isProtectedByKey && !request.MayBeApplied && !deadline.IsExpired;
+    }
+
+    private static Problem OutcomeUnknown(RequestContext request, Member leader) =>
+        new(ProblemCode.CommitTimeout, $"no response came from the leader, {leader.Id}, after the write was sent to it")
+        {
+            Outcome = ProblemOutcome.Unknown,
+            Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
+        };
 
     /// <summary>
     /// Returns null, so that the caller tries again here, if this node leads or has just been elected. Otherwise it

@@ -16,8 +16,8 @@ internal static class ProposalPath
     /// </param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="conclude">
-    /// Builds the caller's response from the proposal or, if there is none, from a result. It saves the caller an async
-    /// state machine.
+    /// Builds the return value. If its proposal is not null, that says how the write ended. Otherwise its result does:
+    /// a rejection, or that the request itself was forwarded. A callback saves the caller an async state machine.
     /// </param>
     public static async ValueTask<T> RunAsync<T>(
         RequestContext request,
@@ -31,14 +31,10 @@ internal static class ProposalPath
         await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
         // Check that the node has memory for the write. A removal is large if it must not share a log entry with other
         // large ones, because all keys of an entry are in memory together.
-        var (_, tooLarge, isLarge) = removesMany
+        var examined = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : new ExaminedWrite(
-                Plan: default,
-                node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true),
-                IsLarge: false
-            );
-        if (tooLarge is not null)
+            : ExamineSmallWrite(request, transaction.Span);
+        if (examined.CapacityProblem is { } tooLarge)
         {
             return conclude(request, null, new Result.Rejected(tooLarge));
         }
@@ -60,7 +56,7 @@ internal static class ProposalPath
                     return conclude(request, null, new Result.Rejected(full));
                 }
 
-                var proposal = isLarge
+                var proposal = examined.IsLarge
                     ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(
                         node,
                         transaction,
@@ -75,27 +71,33 @@ internal static class ProposalPath
                 }
             }
 
-            // A removal of many rows is forwarded as the original request (null here), so that the leader examines it.
-            var forwarded = new ForwardedTransaction(removesMany ? null : [transaction]);
+            // The leader must examine a removal of many rows, so it gets the request itself, and not the transaction.
+            var forwarded = new ForwardedTransaction(transactions: removesMany ? null : [transaction]);
 
             // Null means that this node should try again.
-            if (
-                await Forwarding.TryWriteAsync(
-                    request,
-                    body: default,
-                    deadline,
-                    tries,
-                    isRejectedHere: leads,
-                    forwarded
-                ) is
-                { } result
-            )
+            var result = await Forwarding.TryWriteAsync(
+                request,
+                body: default,
+                deadline,
+                tries,
+                isRejectedHere: leads,
+                forwarded
+            );
+            if (result is not null)
             {
                 return conclude(request, forwarded.Response, result);
             }
         }
     }
 
+    private static ExaminedWrite ExamineSmallWrite(RequestContext request, ReadOnlySpan<byte> transaction) =>
+        new(
+            Plan: default,
+            request.Node.WriteMemoryLimits.Reject(request, transaction, mayRemove: true),
+            IsLarge: false
+        );
+
+    /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
     private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
         WriteWorkLimits.ExamineRemovalAsync(
             request,

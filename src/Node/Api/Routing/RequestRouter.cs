@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 /// Decides where a request for a table is served: by the replicas of a table without a leader, by the site that is the
 /// home of its rows, or through this cluster's Raft log.
 /// </summary>
+/// <remarks>
+/// A shared table may give each row a home, by the prefix of its key. If the home of <c>eu/</c> is site A, then site B
+/// forwards a write of <c>eu/7</c> to A. A <see cref="HomeRoute"/> says where a row's request goes: to another site,
+/// nowhere because of a <c>Rejection</c>, or with neither to this site (<c>IsLocal</c>).
+/// </remarks>
 internal static class RequestRouter
 {
     /// <summary>
@@ -102,21 +107,14 @@ internal static class RequestRouter
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Homes ?? [];
     }
 
-    // Finds the route for one row; null if its table has no homes. The route has a rejection if the sender does not
-    // share the table, if this site is the home but may not write yet, or if the home has left the table or can't be
-    // reached.
+    /// <summary>Finds the route for one row; null if its table has no homes.</summary>
     private static HomeRoute? RouteOf(RequestContext request, IRowReader rows, string table, byte[] key)
     {
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
         var route = new HomeRoute(table, key, DefinitionRevision: found?.Revision ?? 0);
         if (request.Options.From is { Site: var sender } && found?.Definition.Sites.Contains(sender) != true)
         {
-            return route with
-            {
-                Rejection = HomeWrite.HomeUnavailable(
-                    $"the row's home does not share {table} with {sender} now; nothing was done"
-                ),
-            };
+            return Rejected(route, $"the row's home does not share {table} with {sender} now; nothing was done");
         }
 
         if (found?.Definition is not { Homes.IsEmpty: false } definition)
@@ -126,61 +124,65 @@ internal static class RequestRouter
 
         var home = HomeDefinition.SiteOf(definition.Homes, key)!;
         var local = OwnSite.Read(rows);
+        // A restore gives the cluster a new id, while the site's row still has the old one for a while.
+        var isRestored = local is not null && local.Cluster != request.Node.Options.ClusterId;
         if (home == local?.Name)
         {
-            // IsHeld means that this site must hear from all others before it writes its rows. A stored cluster id that
-            // is not this node's means a restore, which blocks the writes even before IsHeld is stored.
-            var isBlocked = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
-            return !isBlocked
-                ? route
-                : route with
-                {
-                    IsCatchingUp = true,
-                    Rejection = HomeWrite.HomeUnavailable(
-                        $"the site {home} writes the row once it has synchronized with all sites of "
-                            + $"{table}, since it was restored or "
-                            + $"has just got the table; "
-                            + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
-                            + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there"
-                    ),
-                };
+            // A site that has just got the table or was restored must hear from all other sites before it writes its
+            // rows. IsHeld records that, but only some time after a restore.
+            var mustCatchUp = definition.Sharing.IsHeld || isRestored;
+            return mustCatchUp ? RejectedUntilCaughtUp(route, definition, home) : route;
         }
 
         if (!definition.Sites.Contains(home))
         {
-            return route with
-            {
-                Rejection = HomeWrite.HomeUnavailable(
-                    $"the site {home}, where the row was written, has left {table}; nothing was done. "
-                        + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the "
-                        + $"others, or by 'raftctl "
-                        + $"table home --force'"
-                ),
-            };
+            return Rejected(
+                route,
+                $"the site {home}, where the row was written, has left {table}; nothing was done. "
+                    + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the "
+                    + "others, or by 'raftctl table home --force'"
+            );
         }
 
-        var site = SiteRow.Read(rows, home);
-        // A restored site has no working links until an operator resumes them. It has either not stored its new cluster
-        // id yet, or has suspended its links.
-        if (local is not null && (local.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
+        // The link to the home. A restored site suspends its links, until an operator resumes them.
+        var link = SiteRow.Read(rows, home);
+        if (local is not null && (isRestored || link is { IsSuspended: true }))
         {
-            var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}";
-            return route with { Rejection = HomeWrite.HomeUnavailable(why) };
+            return Rejected(
+                route,
+                $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}"
+            );
         }
 
-        return site is not null
-            ? route with
-            {
-                Site = site,
-            }
-            : route with
-            {
-                Rejection = HomeWrite.HomeUnavailable(
-                    $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add "
-                        + $"{home} URL'"
-                ),
-            };
+        if (link is null)
+        {
+            return Rejected(
+                route,
+                $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add {home} URL'"
+            );
+        }
+
+        return route with
+        {
+            Site = link,
+        };
     }
+
+    private static HomeRoute RejectedUntilCaughtUp(HomeRoute route, TableDefinition definition, string home)
+    {
+        var why =
+            $"the site {home} writes the row once it has synchronized with all sites of {route.Table}, "
+            + "since it was restored or has just got the table; nothing was done. "
+            + $"If they can't be reached, run 'raftctl table home {route.Table} "
+            + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there";
+        return Rejected(route, why) with { IsCatchingUp = true };
+    }
+
+    private static HomeRoute Rejected(HomeRoute route, string why) =>
+        route with
+        {
+            Rejection = HomeWrite.HomeUnavailable(why),
+        };
 
     /// <summary>
     /// Whether the caller may run all the transactions. The home sees this site's token and not the caller's, so a

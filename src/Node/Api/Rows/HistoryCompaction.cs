@@ -43,21 +43,28 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
     /// <summary>Rejects arguments that do not go together.</summary>
-    public static Problem? Check(long revision, TimeSpan? age, bool raises) =>
-        (revision > 0, age is not null) switch
+    public static Problem? Check(long revision, TimeSpan? age, bool raises)
+    {
+        var hasRevision = revision > 0;
+        if (age is not null)
         {
-            (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{RevisionMember}'"),
-            (true, false) when raises && revision > Operation.Compact.HighestRaise => Problem.Malformed(
-                RevisionMember,
-                $"a revision can be raised to {Operation.Compact.HighestRaise} at most"
-            ),
-            (true, true) => Problem.Malformed(Age, $"'{RevisionMember}' and '{Age}' can't both be specified"),
-            (false, false) => Problem.Malformed(
-                RevisionMember,
-                "revision is missing: the oldest one that " + "stays readable"
-            ),
-            _ => null,
-        };
+            if (hasRevision)
+            {
+                return Problem.Malformed(Age, $"'{RevisionMember}' and '{Age}' can't both be specified");
+            }
+
+            return raises ? Problem.Malformed(Raise, $"'{Raise}' goes with '{RevisionMember}'") : null;
+        }
+
+        if (!hasRevision)
+        {
+            return Problem.Malformed(RevisionMember, "revision is missing: the oldest one that stays readable");
+        }
+
+        return raises && revision > Operation.Compact.HighestRaise
+            ? Problem.Malformed(RevisionMember, $"a revision can be raised to {Operation.Compact.HighestRaise} at most")
+            : null;
+    }
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
@@ -85,6 +92,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
 
         using var rows = request.ReadRows();
         var now = request.Node.Consensus.Clock.GetUtcNow();
+
+        // The floor is the oldest revision that stays readable.
         var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, Revisions: null), now);
 
         // A floor in the future raises the revision, which drops all history. Subscriptions can't survive that.
@@ -101,10 +110,11 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             );
         }
 
-        (floor, _heldBy) = isForced ? new HeldHistory(floor, HeldBy: []) : LimitByHolds(request.Node, rows, floor);
+        var allowed = isForced ? new HeldHistory(floor, HeldBy: []) : LimitByHolds(request.Node, rows, floor);
+        _heldBy = allowed.HeldBy;
 
         // The floor of a new cluster may be 0, but the lowest valid one is 1.
-        return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor), raises)));
+        return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, allowed.Floor), raises)));
     }
 
     /// <inheritdoc/>

@@ -7,15 +7,17 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// The token that continues a list on its next page: <c>next</c> in a response, and <c>after</c> in a request. It pins
-/// the revision, so that all pages show the same state, and is valid only for its own query. It is base64url of
-/// <code>
-/// format:u8 (1), revision:i64, query:u64 (its hash), key (to the check), check:48 bits
-/// format:u8 (2), revision:i64, query:u64 (its hash), hash of the key:128 bits, the key's first 1,000 bytes,
-///     check:48 bits
-/// </code>
-/// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL; format 1 is for all others.
-/// Numbers are big-endian. The check is the upper part of the XxHash3 of the bytes before it.
+/// the revision, so that all pages show the same state, and is valid only for its own query.
 /// </summary>
+/// <remarks>
+/// Its text is the base64url of these fields, with their lengths in bytes:
+/// <code>
+/// format 1: format (1) | revision (8) | query (8) | key                                      | checksum (6)
+/// format 2: format (1) | revision (8) | query (8) | key's hash (16) | key's beginning (1000) | checksum (6)
+/// </code>
+/// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL. Numbers are big-endian. The checksum is
+/// the upper part of the XxHash3 of the bytes before it.
+/// </remarks>
 /// <param name="Revision">The revision that every page shows.</param>
 /// <param name="Query">The hash of the query.</param>
 /// <param name="Key">The last key of the page.</param>
@@ -63,20 +65,10 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     {
         token = default;
         Span<byte> bytes = stackalloc byte[MaxLength + 3];
-
-        // The decoder would accept white space and padding. After decoding, the token must have a key and a known
-        // format. With a shortened key, its length is fixed.
         if (
-            text.Length > Base64Url.GetEncodedLength(MaxLength)
-            || text.AsSpan().ContainsAny(" \t\r\n=")
-            || !Base64Url.IsValid(text)
+            !IsStrictBase64Url(text)
             || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
-            || length <= HeaderLength + ChecksumLength
-            || bytes[0] is not (Format or FormatOfLongKeys)
-            || (
-                bytes[0] == FormatOfLongKeys
-                && length != HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength
-            )
+            || !HasLengthOfItsFormat(bytes[..length])
         )
         {
             return false;
@@ -101,6 +93,22 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         // Only the canonical text of a token is valid.
         return token.Revision >= 0 && token.ToString() == text;
     }
+
+    /// <summary>The decoder by itself would accept white space and padding.</summary>
+    private static bool IsStrictBase64Url(string text) =>
+        text.Length <= Base64Url.GetEncodedLength(MaxLength)
+        && !text.AsSpan().ContainsAny(" \t\r\n=")
+        && Base64Url.IsValid(text);
+
+    /// <summary>Whether the format is known, and the token has a key. A shortened key has a fixed length.</summary>
+    private static bool HasLengthOfItsFormat(ReadOnlySpan<byte> token) =>
+        token switch
+        {
+            [Format, ..] => token.Length > HeaderLength + ChecksumLength,
+            [FormatOfLongKeys, ..] => token.Length
+                == HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength,
+            _ => false,
+        };
 
     private static Hash128 HashOf(ReadOnlySpan<byte> key)
     {

@@ -43,15 +43,20 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>Chooses between a clearing and the removal one by one, and encodes the transaction.</summary>
     public sealed override Plan Prepare(RequestContext request)
     {
+        if (_usesOlderFormat)
+        {
+            return Plan.Propose(OneByOne);
+        }
+
         var store = request.Node.Store;
-        // Null means few rows, or that the size is not needed because a clearing is not possible.
-        var known = _usesOlderFormat ? null : Measure(store, table, range);
-        var usesClearing = known is not null || (!_usesOlderFormat && NeedsClearing(store));
-        return Plan.Propose(
-            usesClearing
-                ? EntryCodec.EncodeTransaction(new Clearing(BaseTransaction, table, range, known ?? default))
-                : OneByOne
-        );
+        var largeSize = Measure(store, table, range);
+        if (largeSize is null && !NeedsClearing(store))
+        {
+            return Plan.Propose(OneByOne);
+        }
+
+        var clearing = new Clearing(BaseTransaction, table, range, largeSize ?? default);
+        return Plan.Propose(EntryCodec.EncodeTransaction(clearing));
     }
 
     /// <summary>Whether even few rows must be removed together.</summary>
@@ -78,17 +83,15 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         KnownSize counted;
         using (var rows = store.Read())
         {
-            // Count only up to one row beyond the limit at first. If that has not reached the end, count all below.
-            var first = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
-            if (first is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
+            // Count only up to one row beyond the limit at first, which is enough to recognize a small range.
+            var sample = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
+            if (sample is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
             {
                 return null;
             }
 
-            counted = new KnownSize(
-                rows.Position.Revision,
-                first.Rows <= MaxRowsOneByOne ? first : rows.SizeOf(table, range)
-            );
+            var hasCountedAll = sample.Rows <= MaxRowsOneByOne;
+            counted = new KnownSize(rows.Position.Revision, hasCountedAll ? sample : rows.SizeOf(table, range));
         }
 
         // Counting took a while. Add what was written meanwhile here, rather than during apply, where other writes

@@ -8,6 +8,12 @@ namespace RaftCluster.Node.Api;
 /// Scans the rows of a range, to count them or to write them into a response. The response is written in slices, each
 /// from a new view of the store at the same revision.
 /// </summary>
+/// <remarks>
+/// The caller starts with <see cref="Begin"/>. Then it either calls <see cref="CountAsync"/>, or it passes
+/// <see cref="First"/> to <see cref="WriteSliceAsync"/>, and continues with the returned slice and a
+/// <see cref="NextView"/> until <see cref="Slice.IsEnd"/>. A page is one response, which may have many slices. A
+/// <c>Pace</c> makes a long scan yield its thread to other reads now and then.
+/// </remarks>
 internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 {
     /// <summary>
@@ -57,7 +63,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>Counts the rows, and disposes of the view.</summary>
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
     {
-        // The pace makes a long scan yield its thread to other reads now and then.
         var pace = request.BeginRead();
         var count = 0L;
         using (view)
@@ -149,9 +154,9 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         Slice slice
     )
     {
-        var end = rows.Written + SliceBytes;
-        var left = slice.Left;
-        var last = slice.LastKey;
+        var maxWritten = rows.Written + SliceBytes;
+        var rowsLeft = slice.Left;
+        var lastKey = slice.LastKey;
         var bytesRead = 0L;
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
@@ -161,45 +166,28 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             }
 
             bytesRead += row.Key.Length + row.Value.Length;
-            var matches = Matches(row);
-            // The page is full, and this row shows that another page follows.
-            if (matches && left == 0)
+            if (Matches(row))
             {
-                return slice with { LastKey = last.ToArray(), HasMore = true, IsEnd = true };
-            }
+                if (rowsLeft == 0)
+                {
+                    // The page is full, and this row shows that another page follows.
+                    return slice with { LastKey = lastKey.ToArray(), HasMore = true, IsEnd = true };
+                }
 
-            // The row does not fit into the slice's memory budget, so the next slice starts with it.
-            if (matches && !rows.Write(row))
-            {
-                // End is exclusive. A key followed by a zero byte is the next possible key, so this includes the row.
-                var rest = _query.Descending
-                    ? slice.Range with
-                    {
-                        End = (byte[])[.. row.Key.Span, 0],
-                    }
-                    : slice.Range with
-                    {
-                        Start = row.Key.ToArray(),
-                    };
-                return new Slice(rest, left, last.ToArray(), HasMore: false, IsEnd: false);
-            }
+                if (!rows.Write(row))
+                {
+                    // The row does not fit into the slice's memory budget, so the next slice starts with it.
+                    return Unfinished(StartingAt(slice.Range, row.Key), rowsLeft, lastKey);
+                }
 
-            if (matches)
-            {
-                last = row.Key;
-                left--;
+                lastKey = row.Key;
+                rowsLeft--;
             }
 
             // This view has been used enough, so the next slice starts after this row.
-            if (rows.Written >= end || bytesRead >= SliceBytesRead)
+            if (rows.Written >= maxWritten || bytesRead >= SliceBytesRead)
             {
-                return new Slice(
-                    _query.Continue(row.Key.ToArray()),
-                    left,
-                    last.ToArray(),
-                    HasMore: false,
-                    IsEnd: false
-                );
+                return Unfinished(_query.Continue(row.Key.ToArray()), rowsLeft, lastKey);
             }
         }
 
@@ -244,6 +232,25 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var fault = RowFilter.Bind(_query.Filters, table.Definition, out var filter);
         _filter = filter;
         return fault is null ? null : Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
+    }
+
+    /// <summary>The slice with which an unfinished response continues.</summary>
+    private static Slice Unfinished(KeyRange rest, long rowsLeft, ReadOnlyMemory<byte> lastKey) =>
+        new(rest, rowsLeft, lastKey.ToArray(), HasMore: false, IsEnd: false);
+
+    /// <summary>The part of a range from a key on, in the query's order, including that key.</summary>
+    private KeyRange StartingAt(KeyRange range, ReadOnlyMemory<byte> key)
+    {
+        if (_query.Descending)
+        {
+            // End is exclusive, and a key followed by a zero byte is the next possible key.
+            return range with { End = (byte[])[.. key.Span, 0] };
+        }
+
+        return range with
+        {
+            Start = key.ToArray(),
+        };
     }
 
     private bool Matches(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));

@@ -32,24 +32,21 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     {
         // Bring this node's rows up to date, and look for an outcome that is stored under the key. A retry gets that
         // outcome, because it must not remove what was written since the first attempt.
-        if (await Proposals.CatchUpAsync(request, key, deadline) is { } responded)
+        if (await Proposals.CatchUpAsync(request, key, deadline) is { } finalDecision)
         {
-            return responded;
+            return finalDecision;
         }
 
-        for (var (rest, isFirst) = (range, true); ; isFirst = false)
+        var rest = range;
+        for (var isFirst = true; ; isFirst = false)
         {
-            // Where this step ends; null for the last step, which removes all the rest.
-            ReadOnlyMemory<byte>? end;
-            using (var rows = request.ReadRows())
-            {
-                end = EndOf(rows, rest, _step);
-            }
+            var stepEnd = EndOfStep(request, rest);
 
             // Each step gets the request's full timeout, so that a long range is not left half removed.
             using var limit = request.StartDeadline();
-            var step = new RangeWrite(table, rest with { End = end ?? rest.End });
-            var decision = await Proposals.DecideAsync(request, step, end is null ? key : null, limit);
+            var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End });
+            var isLast = stepEnd is null;
+            var decision = await Proposals.DecideAsync(request, step, isLast ? key : null, limit);
             var result = step.ResultOf(request, decision);
             if (result is Result.Rejected { Problem: var problem })
             {
@@ -59,14 +56,25 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
                     : new Decision(Proposal: null, PartlyRemoved(problem));
             }
 
-            if (end is null)
+            if (isLast)
             {
                 return decision;
             }
 
-            Removed += decision.Proposal is Proposal.Done && result is Result.RangeDeleted deleted ? deleted.Count : 0;
-            rest = rest with { Start = end.Value };
+            if (decision.Proposal is Proposal.Done && result is Result.RangeDeleted deleted)
+            {
+                Removed += deleted.Count;
+            }
+
+            rest = rest with { Start = stepEnd!.Value };
         }
+    }
+
+    /// <summary>Where the next step ends; null for the last step, which removes all the rest.</summary>
+    private ReadOnlyMemory<byte>? EndOfStep(RequestContext request, KeyRange rest)
+    {
+        using var rows = request.ReadRows();
+        return EndOf(rows, rest, _step);
     }
 
     private Problem PartlyRemoved(Problem why) =>

@@ -5,10 +5,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Deletes a row outside <c>kv</c> through the log. The log has no rows of a table without a leader, so there such a
-/// delete always finds nothing. A node that did not know of the table when it routed the request must not report that
-/// the row is absent. It returns a retryable error instead, or leaves the request to the leader.
+/// Deletes a row of a table other than <c>kv</c>, through the log. It wraps the plain delete, to guard against one
+/// wrong response: "there is no such row" for a table without a leader.
 /// </summary>
+/// <remarks>
+/// The log has no rows of such a table, so a delete through it always finds nothing. That can happen when the table was
+/// created so recently that this node did not know it when it routed the request. The node then returns a retryable
+/// error, or leaves the request to the leader.
+/// </remarks>
 internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 {
     private static readonly TimeSpan _maxCatchUp = TimeSpan.FromMilliseconds(250);

@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 /// Keeps the stored public keys of the issuers (identity providers whose JWTs are accepted) up to date. Only the leader
 /// fetches them, and it writes a row only when the result differs.
 /// </summary>
+/// <remarks>
+/// A refresh has three causes: a timer, an administrator's request, and a JWT that is signed with an unknown key.
+/// Anybody can cause the last one, so it goes through <see cref="RefreshThrottledAsync"/>. On a follower, it calls the
+/// leader, which handles that in <see cref="ServeAsync"/>.
+/// </remarks>
 /// <param name="consensus">The consensus layer.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
 /// <param name="issuers">The issuers.</param>
@@ -61,15 +66,15 @@ internal sealed class IssuerKeys(
             }
 
             var fetched = await fetcher.FetchAsync(issuer.Definition, timeout, cancellation);
-            // After a failed fetch, next has the known keys and the error. EncodePut writes only if the row is
-            // unchanged.
-            var next = issuer.After(fetched);
-            if (!cancellation.IsCancellationRequested && !next.ToJson().AsSpan().SequenceEqual(issuer.ToJson()))
+            // A failed fetch leaves the known keys, and records its error.
+            var updated = issuer.After(fetched);
+            if (!cancellation.IsCancellationRequested && !HaveSameRow(updated, issuer))
             {
-                switch (await consensus.ProposeAsync(next.EncodePut(), Durability.Quorum, cancellation))
+                // The put applies only if the issuer's row is unchanged.
+                switch (await consensus.ProposeAsync(updated.EncodePut(), Durability.Quorum, cancellation))
                 {
                     case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.Written] } done }:
-                        next = next with { Revision = done.Revision };
+                        updated = updated with { Revision = done.Revision };
                         break;
                     case Proposal.Done { Outcome: Outcome.Transacted }:
                         // The issuer changed during the fetch.
@@ -81,7 +86,7 @@ internal sealed class IssuerKeys(
                 }
             }
 
-            return fetched.Failure is { } failure ? Unavailable(failure) : Found(next);
+            return fetched.Failure is { } failure ? Unavailable(failure) : Found(updated);
         }
 
         return cancellation.IsCancellationRequested ? Unavailable("no leader responded in time") : null;
@@ -97,14 +102,7 @@ internal sealed class IssuerKeys(
         var leads = consensus.Leadership.Role == Role.Leader;
         lock (_gate)
         {
-            foreach (var (old, attempt) in _throttled)
-            {
-                if (attempt.Result.IsCompleted && time.GetElapsedTime(attempt.Started) >= attempt.Pause)
-                {
-                    _throttled.Remove(old);
-                }
-            }
-
+            ForgetAttemptsAfterTheirPause();
             if (!_throttled.TryGetValue(name, out var recent))
             {
                 recent = new(time.GetTimestamp(), leads ? FetchPause : _followerPause, TryRefreshAsync(name, leads));
@@ -139,6 +137,19 @@ internal sealed class IssuerKeys(
             ? Found(issuer)
             : Unavailable("the last attempt failed, or was made just now");
     }
+
+    private void ForgetAttemptsAfterTheirPause()
+    {
+        foreach (var (issuerName, attempt) in _throttled)
+        {
+            if (attempt.Result.IsCompleted && time.GetElapsedTime(attempt.Started) >= attempt.Pause)
+            {
+                _throttled.Remove(issuerName);
+            }
+        }
+    }
+
+    private static bool HaveSameRow(Issuer left, Issuer right) => left.ToJson().AsSpan().SequenceEqual(right.ToJson());
 
     private async Task<bool> TryRefreshAsync(string name, bool leads)
     {

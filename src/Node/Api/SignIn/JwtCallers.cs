@@ -59,43 +59,43 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
 
         var digest = Digest.Of(token);
         var snapshot = issuers.Current;
-        // Verify the JWT unless it is cached, and its issuer's row has not changed since.
-        if (
-            !_cache.TryGetValue(digest, out var known)
-            || snapshot.Named(known.Caller.Issuer!)?.Revision != known.Revision
-        )
+        if (_cache.TryGetValue(digest, out var cached) && IsIssuerUnchanged(cached, snapshot))
         {
-            if (_lastRejected is { } last && last.Digest == digest && last.Index == snapshot.Index)
-            {
-                return last.Verdict;
-            }
-
-            if (Verify(token.ToString(), snapshot, out known) is { } rejection)
-            {
-                _lastRejected = new(digest, snapshot.Index, rejection);
-                return rejection;
-            }
-
-            Remember(digest, known);
+            return Admit(cached, snapshot, grace);
         }
 
-        return Admit(known, snapshot, grace);
+        if (_lastRejected is { } last && last.Digest == digest && last.Index == snapshot.Index)
+        {
+            return last.Verdict;
+        }
+
+        if (Verify(token.ToString(), snapshot, out var verified) is { } rejection)
+        {
+            _lastRejected = new(digest, snapshot.Index, rejection);
+            return rejection;
+        }
+
+        Remember(digest, verified);
+        return Admit(verified, snapshot, grace);
     }
 
+    private static bool IsIssuerUnchanged(Verified cached, IssuerSnapshot snapshot) =>
+        snapshot.Named(cached.Caller.Issuer!)?.Revision == cached.Revision;
+
     /// <summary>The checks whose result can change while the issuer stays the same.</summary>
-    private JwtVerdict Admit(Verified known, IssuerSnapshot snapshot, TimeSpan grace)
+    private JwtVerdict Admit(Verified verified, IssuerSnapshot snapshot, TimeSpan grace)
     {
         var now = cluster.Clock.GetUtcNow();
-        var caller = known.Caller;
+        var caller = verified.Caller;
         if (now - grace >= caller.Expires)
         {
             return RejectFinally($"the JWT expired at {Measures.FormatMoment(caller.Expires.Value)}");
         }
 
-        if (now + _leeway < known.NotBefore)
+        if (now + _leeway < verified.NotBefore)
         {
             return RejectFinally(
-                $"the JWT counts as expired until its nbf, {Measures.FormatMoment(known.NotBefore.Value)}"
+                $"the JWT counts as expired until its nbf, {Measures.FormatMoment(verified.NotBefore.Value)}"
             );
         }
 
@@ -211,9 +211,11 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         }
     }
 
+    /// <summary>A rejection that newer rows could change, such as a new issuer or key.</summary>
     private static JwtVerdict Reject(string detail) =>
         new(null, new Problem(ProblemCode.Unauthenticated, detail, "Authorization"));
 
+    /// <summary>A rejection that stands whatever the rows say, so the node need not catch up first.</summary>
     private static JwtVerdict RejectFinally(string detail) => Reject(detail) with { IsFinal = true };
 
     /// <summary>A JWT that the given revision of its issuer accepts.</summary>

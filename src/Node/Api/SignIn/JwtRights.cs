@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 internal sealed record RuleNotes(ImmutableArray<string> Ignored, string? WhyNoRights);
 
 /// <summary>Turns the claims of a JWT into a caller, by adding up the rules that match.</summary>
+/// <remarks>
+/// A rule gives a right either on all rows, or on scopes such as <c>notes/{sub}/</c>. For example, with the rules "read
+/// all rows" and "write <c>notes/{sub}/</c>", the subject ada becomes a caller that may write <c>notes/ada/</c>. Its
+/// <c>Reader</c>, a second caller for the requests that only read, may read all rows.
+/// </remarks>
 internal static class JwtRights
 {
     /// <summary>The maximum number of scopes of one JWT.</summary>
@@ -28,13 +33,7 @@ internal static class JwtRights
         HashSet<string> ignored = [];
         var readable = ScopesOf(Right.Read);
         var writable = ScopesOf(Right.Write);
-        var whyNoRights = (rules.Count, readable.Length, onAllRows) switch
-        {
-            (0, _, _) => "no rule of its issuer fits its claims",
-            (_, > MaxScopes, _) => $"its claims give more than {MaxScopes} scopes",
-            (_, 0, Right.None) => $"its claims give no scope: {ignored.First()}",
-            _ => null,
-        };
+        var whyNoRights = WhyNoRights(rules.Count, readable.Length, onAllRows, ignored);
 
         // The caller with only its right on all rows, which may be none. The rights on scopes are added to it below.
         var unlimited = new Caller(name, onAllRows, [])
@@ -60,6 +59,23 @@ internal static class JwtRights
                     .DistinctBy(static scope => scope.ToString())
                     .Take(MaxScopes + 1),
             ];
+    }
+
+    /// <summary>Why the JWT gives no rights; null if it gives some.</summary>
+    private static string? WhyNoRights(int matchingRules, int scopes, Right onAllRows, HashSet<string> ignored)
+    {
+        if (matchingRules == 0)
+        {
+            return "no rule of its issuer fits its claims";
+        }
+
+        if (scopes > MaxScopes)
+        {
+            return $"its claims give more than {MaxScopes} scopes";
+        }
+
+        // Rules with scopes have matched, so each claim's value was unusable, and has left a note.
+        return scopes == 0 && onAllRows == Right.None ? $"its claims give no scope: {ignored.First()}" : null;
     }
 
     /// <summary>
@@ -95,8 +111,8 @@ internal static class JwtRights
     }
 
     /// <summary>
-    /// The caller with a right on some rows. A right on scopes includes no capabilities (monitoring, leases,
-    /// subscriptions), so <c>Without</c> lists all that its right on all rows does not give it.
+    /// The caller with a right on some rows, and the default rate limits of a signed-in user. A right on scopes gives
+    /// no capabilities. So it keeps only those of its right on all rows: monitoring, and for a reader subscriptions.
     /// </summary>
     private static Caller Limited(Caller unlimited, Right right, ImmutableArray<Scope> scopes) =>
         unlimited.LimitedTo(right, scopes) with

@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Api;
 /// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
 /// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
 /// </summary>
+/// <remarks>
+/// The settings of a table without a leader (<c>Leaderless</c>) have <c>N</c>, the number of replicas of a row. Such a
+/// table is either stored on every voter, and then <c>Partitions</c> is 0, or it is placed: each row is on n members.
+/// </remarks>
 /// <param name="table">The table's name.</param>
 /// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
@@ -49,20 +53,16 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         Deadline deadline
     )
     {
-        // A table without a leader and with a numeric n may be placed, which needs a newer state version. Find out
-        // whether placement is possible, and poll the members for the first layout.
-        if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } node)
+        // Only a table without a leader whose n is a number, and not "all", can be placed.
+        if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)
         {
             // AllowAsync raises the state version for an entry format, and returns the rejection or null. In a new
-            // cluster this first call decides the state version, on which the meaning of n depends.
+            // cluster this first call decides the state version, which WantsPlacement depends on.
             var rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
-            if (rejection is null && WantsPlacement(request, requested, node.Replicas))
+            if (rejection is null && WantsPlacement(request, requested, voters: leaderless.Replicas))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                // A placed table's id is the revision that creates it, and such ids have a limit. That revision is not
-                // known yet, so a quarter of the range is left as a margin.
-                _mayPlace =
-                    rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
+                _mayPlace = rejection is null && HasPlacedTableIdsLeft(request.Node);
             }
 
             // TooNew means that some members are too old. The write then continues without placement.
@@ -73,116 +73,167 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
 
             if (_mayPlace)
             {
-                // Leave half of the time for the proposal.
-                await node.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
+                // The first layout needs to know which members respond. Leave half of the time for the proposal.
+                await leaderless.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
             }
         }
 
         return await base.DecideAsync(request, key, deadline);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Builds the definition to store, step by step. Each step may reject it.</summary>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
-        var found = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
-        var when = request.Options.When;
-        var requested = specified.Definition;
-        // 1. Merge the requested definition with the stored one.
-        if (
-            found is not null
-            && KeepsSharing(request, found.Definition)
-            && SharingChange.InheritSharing(found.Definition, ref requested) is { } sharingError
-        )
+        var existing = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
+        if (MergeWithExisting(request, existing, out var requested, out var definition) is { } mergeError)
         {
-            return Plan.Reject(
-                new Problem(ProblemCode.TableConflict, $"{sharingError.Path} {sharingError.Detail}", sharingError.Path)
-            );
+            return Plan.Reject(TableConflict(mergeError));
         }
 
-        var after = requested;
-        // A failed precondition is reported in preference to a conflict that may result from it.
-        if (
-            found is not null
-            && when.Accepts(found.Revision)
-            && DefinitionChange.Decide(found.Definition, requested, out after) is { } fault
-        )
-        {
-            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{fault.Path} {fault.Detail}", fault.Path));
-        }
-
-        // 2. Decide the placement and the sharing, and collect the warnings.
-        if (DecidePlacement(request, found, ref after, out var layout) is { } placementProblem)
+        if (DecidePlacement(request, existing, ref definition, out var layout) is { } placementProblem)
         {
             return Plan.Reject(placementProblem);
         }
 
-        if (SharingChange.ValidateAndApply(rows, found, isForced, ref after) is { } sharingConflict)
+        if (SharingChange.ValidateAndApply(rows, existing, isForced, ref definition) is { } sharingError)
         {
-            return Plan.Reject(
-                new Problem(
-                    ProblemCode.TableConflict,
-                    $"{sharingConflict.Path} {sharingConflict.Detail}",
-                    sharingConflict.Path
-                )
-            );
+            return Plan.Reject(TableConflict(sharingError));
         }
 
-        after = SharingChange.RetainMergeRules(rows, found?.Definition, after);
-        _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
-        _isPlacedAtVoters =
-            found is null
-            && after.Leaderless is { Partitions: > 0 }
-            && requested.Leaderless is { Partitions: 0 } requestedSettings
-            && requestedSettings.N == request.Node.Leaderless?.Replicas;
-        _notes = DefinitionNotes.Of(specified, found?.Definition, after);
-        var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
-        _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
-        // 3. Check that the definitions of all tables still fit into memory. Ending the sharing is always allowed, and
-        // a failed precondition is reported in preference. The revision 0 means that there is no table.
-        var stored = DefinitionWriter.Stored(after);
-        var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
-        var max = request.Node.Definitions.MaxBytes;
-        if (
-            growth > 0
-            && !_endsSharing
-            && when.Accepts(found?.Revision ?? 0)
-            && Definitions.BytesIn(rows) + growth > max
-        )
+        // When the sharing ends, the columns keep their merge rules.
+        definition = SharingChange.RetainMergeRules(rows, existing?.Definition, definition);
+        var wasShared = existing is { Definition.Sites.IsEmpty: false };
+        _endsSharing = wasShared && definition.Sites.IsEmpty;
+        CollectWarnings(request, rows, existing, requested, definition);
+
+        var stored = DefinitionWriter.Stored(definition);
+        if (CheckMemory(request, rows, existing, stored.Length) is { } tooLarge)
         {
-            return Plan.Reject(
-                new Problem(
-                    ProblemCode.TooLarge,
-                    $"the definitions of all tables would take more than {ByteSize.Format(max)}, which is 1/32 of the "
-                        + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"
-                )
-            );
+            return Plan.Reject(tooLarge);
         }
 
-        // 4. Propose it, in the oldest entry format whose readers understand the definition. If the precondition fails,
-        // Else reads the definition's row, so that the error can name its revision.
+        // If the caller's precondition fails, Else reads the definition's row, so that the error can name its revision.
         var define = new Transaction(
-            Requires: [new TableRequirement(table, found?.Revision ?? 0)],
-            If: Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
+            Requires: [new TableRequirement(table, RevisionOf(existing))],
+            If: Condition.From(SystemTables.Tables, _key, request.Options.When) is { } condition ? [condition] : [],
             Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
             Else: [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
         );
-        // Merged columns in an unshared table with a leader need the format of devices' uploads.
-        if (after is { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge })
+        return Plan.Propose(EncodeInOldestFormat(define, definition, wasShared));
+    }
+
+    /// <summary>Merges the caller's definition with that of the existing table, if there is one.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="existing">The table; null if it is new.</param>
+    /// <param name="requested">The caller's definition, with the sharing that it inherits.</param>
+    /// <param name="merged">The same, plus the values that older rows show in added columns.</param>
+    /// <returns>Why the table can't be changed like this; null if it can.</returns>
+    private ValidationError? MergeWithExisting(
+        RequestContext request,
+        Table? existing,
+        out TableDefinition requested,
+        out TableDefinition merged
+    )
+    {
+        requested = specified.Definition;
+        merged = requested;
+        if (existing is null)
         {
-            return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define));
+            return null;
         }
 
-        // A table that is or was shared, or has no leader, needs a newer format. A node of an older version would treat
-        // it as an ordinary table.
-        var wasShared = found is { Definition.Sites.IsEmpty: false };
-        var isOrdinary = after.Leaderless is null && after.Sites.IsEmpty && !wasShared;
-        return Plan.Propose(
-            isOrdinary
-                ? EntryCodec.EncodeTransaction(define)
-                : EntryCodec.EncodeTransactionWithFormat(FormatOf(after), define)
+        if (
+            KeepsSharing(request, existing.Definition)
+            && SharingChange.InheritSharing(existing.Definition, ref requested) is { } error
+        )
+        {
+            return error;
+        }
+
+        merged = requested;
+        return PreconditionHolds(request, existing)
+            ? DefinitionChange.Decide(existing.Definition, requested, out merged)
+            : null;
+    }
+
+    /// <summary>Remembers what the response and the log will say about the new definition.</summary>
+    private void CollectWarnings(
+        RequestContext request,
+        IRowReader rows,
+        Table? existing,
+        TableDefinition requested,
+        TableDefinition definition
+    )
+    {
+        _isPlacedAtVoters =
+            existing is null
+            && definition.Leaderless is { Partitions: > 0 }
+            && requested.Leaderless is { Partitions: 0 } requestedSettings
+            && requestedSettings.N == request.Node.Leaderless?.Replicas;
+        _notes = DefinitionNotes.Of(specified, existing?.Definition, definition);
+        var hidden = HiddenColumns.WarningsOf(rows, table, existing?.Definition, definition);
+        _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
+    }
+
+    /// <summary>
+    /// Rejects a definition with which those of all tables would no longer fit into memory. Ending the sharing is
+    /// always allowed.
+    /// </summary>
+    private Problem? CheckMemory(RequestContext request, IRowReader rows, Table? existing, int storedLength)
+    {
+        var growth = Definitions.BytesOf(table, storedLength) - (existing?.Bytes ?? 0);
+        var max = request.Node.Definitions.MaxBytes;
+        var needsCheck = growth > 0 && !_endsSharing && PreconditionHolds(request, existing);
+        if (!needsCheck || Definitions.BytesIn(rows) + growth <= max)
+        {
+            return null;
+        }
+
+        return new Problem(
+            ProblemCode.TooLarge,
+            $"the definitions of all tables would take more than {ByteSize.Format(max)}, which is 1/32 of the "
+                + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"
         );
     }
+
+    /// <summary>
+    /// Whether the caller's If-Match or If-None-Match holds. If not, the checks that use this are skipped, so that the
+    /// transaction reports the failed precondition, and not an error that follows from it.
+    /// </summary>
+    private static bool PreconditionHolds(RequestContext request, Table? existing) =>
+        request.Options.When.Accepts(RevisionOf(existing));
+
+    /// <summary>The revision of a table's definition; 0 if there is no table.</summary>
+    private static long RevisionOf(Table? existing) => existing?.Revision ?? 0;
+
+    private static Problem TableConflict(ValidationError error) =>
+        new(ProblemCode.TableConflict, $"{error.Path} {error.Detail}", error.Path);
+
+    /// <summary>
+    /// Encodes the transaction in the oldest entry format whose readers understand the definition. That keeps it from a
+    /// node of an older version, which would treat any table as an ordinary one.
+    /// </summary>
+    private static byte[] EncodeInOldestFormat(Transaction define, TableDefinition definition, bool wasShared)
+    {
+        var isLocalWithLeader = definition is { Leaderless: null, Sites.IsEmpty: true };
+        if (isLocalWithLeader && definition.Conflicts == ConflictRule.Merge)
+        {
+            // In such a table, merged columns serve the uploads of devices.
+            return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define);
+        }
+
+        return isLocalWithLeader && !wasShared
+            ? EntryCodec.EncodeTransaction(define)
+            : EntryCodec.EncodeTransactionWithFormat(FormatOf(definition), define);
+    }
+
+    /// <summary>
+    /// A placed table's id is the revision that creates it, and such ids have a limit. That revision is not known yet,
+    /// so a quarter of the range is left as a margin.
+    /// </summary>
+    private static bool HasPlacedTableIdsLeft(NodeServices node) =>
+        node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
 
     /// <summary>
     /// Whether a definition without <c>sites</c> leaves the table shared. A caller that names the revision in If-Match
@@ -214,7 +265,9 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         // be found by a quorum of the voters.
         var cluster = request.Node.Consensus.Status;
         return cluster.StateVersion >= EntryFormats.OfPlacement
-            && !cluster.Members.Any(static one => one.Configured is { IsVoter: false, Promotion: not Promotion.Auto });
+            && !cluster.Members.Any(static member =>
+                member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
+            );
     }
 
     /// <summary>
@@ -246,7 +299,8 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         }
 
         definition = definition with { Leaderless = options };
-        if (found is not null || options.Partitions == 0)
+        var isNewPlacedTable = found is null && options.Partitions != 0;
+        if (!isNewPlacedTable)
         {
             return null;
         }

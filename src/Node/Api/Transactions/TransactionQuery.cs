@@ -17,12 +17,19 @@ internal static class TransactionQuery
     /// </summary>
     public static bool AppliesTo(RequestContext request, TransactionInput input)
     {
-        // A caller with a limit on its writes stores no response, or its reads would count against that limit.
-        if (!input.OnlyReads || request.Options.IdempotencyKey is null || request.Caller?.Limits.WriteBytes is not null)
+        if (!input.OnlyReads)
         {
-            return input.OnlyReads;
+            return false;
         }
 
+        // A caller with a limit on its writes stores no response, or its reads would count against that limit.
+        var wantsStoredResponse =
+            request.Options.IdempotencyKey is not null && request.Caller?.Limits.WriteBytes is null;
+        return !wantsStoredResponse || IsTooLargeToStore(request, input);
+    }
+
+    private static bool IsTooLargeToStore(RequestContext request, TransactionInput input)
+    {
         using var rows = request.ReadRows();
         if (TransactionWrite.Bind(request, input, rows, out var transaction) is not null)
         {

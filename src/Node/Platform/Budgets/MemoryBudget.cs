@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Platform.Budgets;
 /// <remarks>
 /// An owner is the caller that a reservation is charged to. An owner gets more only if it then holds no more than
 /// remains available, which is called its share. So of a pool of 100 MiB, one owner gets at most 50, a second one 25,
-/// and something is left for the next.
+/// and something is left for the next. Likewise, large reservations must leave a quarter of a pool's guarantee to small
+/// ones. A caller opens a <see cref="Reservation"/>, resizes it before it allocates, and disposes it afterwards.
 /// </remarks>
 internal sealed class MemoryBudget
 {
@@ -242,18 +243,9 @@ internal sealed class MemoryBudget
         // OrAlone is for one row or event, which can't be split. It "may go alone": exceed its owner's share and even
         // the pool, as long as no other reservation competes. Callers without a token never may.
         var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
-        if (owner is not null)
+        if (owner is not null && ExceedsShare(owner, current, amount, remaining, mayGoAlone))
         {
-            // The owner's share does not apply to its only reservation, if that is small, counts files or may go alone,
-            // nor while the pool has plenty left.
-            var ownersOthers = _owners.GetValueOrDefault(owner) - current;
-            var isExempt = ownersOthers == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize);
-            var isShareWaived = owner != Anonymous && remaining >= ShareWaiverThreshold;
-            var mustRemain = (ownersOthers + amount) * WeightOf(owner);
-            if (!isExempt && !isShareWaived && mustRemain > remaining)
-            {
-                return Verdict.ExceedsShare;
-            }
+            return Verdict.ExceedsShare;
         }
 
         // A large reservation must leave the reserve for small ones. One that may go alone can overdraw a pool that has
@@ -261,6 +253,25 @@ internal sealed class MemoryBudget
         var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
         var othersUseLittle = _used - current <= SmallReserve;
         return fits || (mayGoAlone && othersUseLittle) ? Verdict.Fits : Verdict.ExceedsPool;
+    }
+
+    // Whether an owner would hold too much, compared with what remains available after its reservation has grown.
+    private bool ExceedsShare(string owner, long current, long amount, long remaining, bool mayGoAlone)
+    {
+        var inOtherReservations = _owners.GetValueOrDefault(owner) - current;
+        if (inOtherReservations == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize))
+        {
+            // An owner's only reservation is exempt if it may go alone, counts files, or is small.
+            return false;
+        }
+
+        var hasPlentyLeft = remaining >= ShareWaiverThreshold;
+        if (hasPlentyLeft && owner != Anonymous)
+        {
+            return false;
+        }
+
+        return (inOtherReservations + amount) * WeightOf(owner) > remaining;
     }
 
     private void Set(Reservation reservation, long amount)

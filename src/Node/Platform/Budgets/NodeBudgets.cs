@@ -6,6 +6,10 @@ namespace RaftCluster.Node.Platform.Budgets;
 /// Defines all of a node's pools of memory and open files, and their sizes. Every resource whose use grows with what
 /// clients do is charged to one of them.
 /// </summary>
+/// <remarks>
+/// There are two roots, <see cref="Memory"/> and <see cref="Files"/>. Each pool has a guaranteed amount, and may borrow
+/// from its root up to a maximum. Within a pool, one caller normally gets only a share, so that others find some left.
+/// </remarks>
 internal sealed class NodeBudgets
 {
     /// <summary>The memory that the server uses for a connection with one short request.</summary>
@@ -57,27 +61,37 @@ internal sealed class NodeBudgets
         // that no pool covers are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
 
-        // The two pools of client sockets are each guaranteed the reserve, and borrow from one shared amount. That is
-        // less than all client connections, so together they leave slots free for new connections.
-        var reserve = clientConnections / 32;
-        var shared = clientConnections - (2 * reserve);
+        // A connection with a request in progress can't be closed for a new one. Such connections count in two pools:
+        // ClientSockets for long-lived requests, and BusySockets for short ones. Together they get less than all client
+        // connections, so some slots always remain for new ones.
+        var guaranteedSockets = clientConnections / 32;
+        var occupiableSockets = clientConnections - (2 * guaranteedSockets);
 
-        // The port counts as crowded early: at the reserve, or when connections use a quarter of their guaranteed
-        // memory. Busy sockets are limited both by the sockets beyond that threshold and by their memory.
-        CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
-        var busy = Math.Max(1, Math.Min(shared - CrowdThreshold, BusyConnections.Maximum / ConnectionBytes));
+        // Short requests are counted only on a crowded port. So it counts as crowded early: at the guaranteed sockets,
+        // or when connections use a quarter of their guaranteed memory.
+        var connectionsInQuarterOfMemory = Connections.Guaranteed / ConnectionBytes / 4;
+        CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(guaranteedSockets, connectionsInQuarterOfMemory));
 
-        // A caller may exceed its fair share of a pool while shareWaiverThreshold sockets remain free. That number is
-        // low, so that an application with one token may use nearly all sockets. Every caller needs busy sockets, so
-        // more of those are kept free.
-        Files = new MemoryBudget("files", shared + outgoing, BudgetUnit.Files);
+        // Busy sockets are limited by the sockets beyond that threshold, and by their memory.
+        var busyThatFitInMemory = BusyConnections.Maximum / ConnectionBytes;
+        var maxBusySockets = Math.Max(1, Math.Min(occupiableSockets - CrowdThreshold, busyThatFitInMemory));
+
+        // A caller may exceed its share of a pool while shareWaiverThreshold sockets remain free. That number is low,
+        // so that an application with one token may use nearly all sockets. Every caller needs busy sockets, so more of
+        // those are kept free.
+        Files = new MemoryBudget("files", occupiableSockets + outgoing, BudgetUnit.Files);
         ClientSockets = Files.AddPool(
             "client-sockets",
-            guaranteed: reserve,
-            maximum: shared,
-            shareWaiverThreshold: Math.Max(1, shared / 64)
+            guaranteed: guaranteedSockets,
+            maximum: occupiableSockets,
+            shareWaiverThreshold: Math.Max(1, occupiableSockets / 64)
         );
-        BusySockets = Files.AddPool("busy-sockets", reserve, busy, shareWaiverThreshold: Math.Max(1, busy / 8));
+        BusySockets = Files.AddPool(
+            "busy-sockets",
+            guaranteed: guaranteedSockets,
+            maximum: maxBusySockets,
+            shareWaiverThreshold: Math.Max(1, maxBusySockets / 8)
+        );
         WebhookSockets = Files.AddPool("webhook-sockets", guaranteed: outgoing / 2, maximum: outgoing / 2);
         ForwardingSockets = Files.AddPool(
             "forwarding-sockets",

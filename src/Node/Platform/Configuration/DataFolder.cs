@@ -50,46 +50,19 @@ public sealed class DataFolder : IDisposable
     {
         folder = null;
         FileStream? lockFile = null;
-        var isOpenToOthers = false;
         try
         {
             path = System.IO.Path.GetFullPath(path);
-            // Create the folder durably. Otherwise a power loss could remove it, and the node's vote with it.
-            var exists = Directory.Exists(path);
-            Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
-            if (!exists)
-            {
-                PrivateFolder.RestrictToOwner(path);
-            }
-            // An existing folder is restricted to its owner only if it is a node's, or is empty. Any other may be
-            // shared with other programs.
-            else if (File.Exists(System.IO.Path.Combine(path, IdentityName)) || ContentOf(path).Length == 0)
-            {
-                isOpenToOthers = PrivateFolder.RemainsOpenAfterRestricting(path);
-            }
-
+            var isOpenToOthers = CreateAndRestrict(path);
             lockFile = Lock(path);
             if (lockFile is null)
             {
                 return Fault(path, $"is in use by {DescribeLockHolder(path)}");
             }
 
-            NodeIdentity? identity = null;
-            var file = System.IO.Path.Combine(path, IdentityName);
-            if (!File.Exists(file))
+            if (ReadIdentity(path, out var identity) is { } fault)
             {
-                if (Directory.Exists(System.IO.Path.Combine(path, LogName)))
-                {
-                    return Fault(path, $"holds a log but no {IdentityName}: its owner is unknown");
-                }
-            }
-            else if (NodeIdentity.Read(File.ReadAllBytes(file)) is { } found)
-            {
-                identity = found;
-            }
-            else
-            {
-                return Fault(path, $"has a damaged {IdentityName}");
+                return fault;
             }
 
             folder = new DataFolder(path, lockFile, identity) { IsOpenToOthers = isOpenToOthers };
@@ -196,6 +169,41 @@ public sealed class DataFolder : IDisposable
         }
 
         _lock.Dispose();
+    }
+
+    /// <summary>Creates the folder if necessary, and restricts it to its owner.</summary>
+    /// <returns>Whether restricting it has failed, so that other users can still enter it.</returns>
+    private static bool CreateAndRestrict(string path)
+    {
+        // Create the folder durably. Otherwise a power loss could remove it, and the node's vote with it.
+        var existed = Directory.Exists(path);
+        Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
+        if (!existed)
+        {
+            PrivateFolder.RestrictToOwner(path);
+            return false;
+        }
+
+        // A folder with other content may be shared with other programs, so its permissions stay.
+        var isOursOrEmpty = File.Exists(System.IO.Path.Combine(path, IdentityName)) || ContentOf(path).Length == 0;
+        return isOursOrEmpty && PrivateFolder.RemainsOpenAfterRestricting(path);
+    }
+
+    /// <summary>Reads the identity file. The identity is null in a new folder.</summary>
+    /// <returns>Why the folder can't be used; null when it can.</returns>
+    private static StartFault? ReadIdentity(string path, out NodeIdentity? identity)
+    {
+        identity = null;
+        var file = System.IO.Path.Combine(path, IdentityName);
+        if (!File.Exists(file))
+        {
+            return Directory.Exists(System.IO.Path.Combine(path, LogName))
+                ? Fault(path, $"holds a log but no {IdentityName}: its owner is unknown")
+                : null;
+        }
+
+        identity = NodeIdentity.Read(File.ReadAllBytes(file));
+        return identity is null ? Fault(path, $"has a damaged {IdentityName}") : null;
     }
 
     /// <returns>Null when another process holds it.</returns>

@@ -64,8 +64,8 @@ public sealed class HostAllowList
             // A name permits only public addresses, so localhost also needs rules for the loopback addresses.
             if (rule.Name == Localhost)
             {
-                rules.Add(rule with { Name = null, Network = Single(IPAddress.Loopback) });
-                rules.Add(rule with { Name = null, Network = Single(IPAddress.IPv6Loopback) });
+                rules.Add(rule with { Name = null, Network = NetworkOfOnly(IPAddress.Loopback) });
+                rules.Add(rule with { Name = null, Network = NetworkOfOnly(IPAddress.IPv6Loopback) });
             }
         }
 
@@ -159,7 +159,7 @@ public sealed class HostAllowList
     }
 
     /// <summary>The network that has only this address.</summary>
-    private static IPNetwork Single(IPAddress address) =>
+    private static IPNetwork NetworkOfOnly(IPAddress address) =>
         new(address, address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128);
 
     /// <summary>
@@ -171,19 +171,9 @@ public sealed class HostAllowList
         var allowsHttp = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
         var hasScheme = allowsHttp || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
-        var colon = host.LastIndexOf(':');
-        var port = 0;
-        // The last colon starts a port, unless it is part of an IPv6 address without brackets. So "host:80" and
-        // "[::1]:80" have one, and "::1" has none.
-        if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
+        if (!TryRemovePort(ref host, out var port))
         {
-            var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);
-            if (!isNumber || port is < 1 or > IPEndPoint.MaxPort)
-            {
-                return null;
-            }
-
-            host = host[..colon];
+            return null;
         }
 
         // A network, such as 10.1.0.0/16.
@@ -197,7 +187,7 @@ public sealed class HostAllowList
         if (IPAddress.TryParse(host, out var address))
         {
             return IsCanonical(host)
-                ? new Rule(Name: null, Single(SpecialNetworks.Unwrap(address)), port, allowsHttp)
+                ? new Rule(Name: null, NetworkOfOnly(SpecialNetworks.Unwrap(address)), port, allowsHttp)
                 : null;
         }
 
@@ -216,6 +206,25 @@ public sealed class HostAllowList
             && HostOf(url).Length > 0
             ? new Rule(star + HostOf(url), Network: null, port, allowsHttp)
             : null;
+    }
+
+    /// <summary>Removes the port from the end of a host. The port is 0 if there is none.</summary>
+    /// <returns>False if the port is invalid.</returns>
+    private static bool TryRemovePort(ref string host, out int port)
+    {
+        // The last colon starts a port, unless it is part of an IPv6 address without brackets. So "host:80" and
+        // "[::1]:80" have one, and "::1" has none.
+        port = 0;
+        var colon = host.LastIndexOf(':');
+        var hasPort = colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon);
+        if (!hasPort)
+        {
+            return true;
+        }
+
+        var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);
+        host = host[..colon];
+        return isNumber && port is >= 1 and <= IPEndPoint.MaxPort;
     }
 
     /// <summary>

@@ -1,11 +1,14 @@
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>Reads the options that name an S3 bucket for scheduled backups.</content>
+/// <content>
+/// The reader parses a node's options. This part reads those that name an S3 bucket for scheduled backups.
+/// <c>_specified[name]</c> has an option's text, and is null if it was not given. <c>AddError</c> records an error, and
+/// the reading continues with a placeholder, so that all errors are reported together.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>
-    /// Adds the bucket to the options, if <c>--backup-url</c> is specified. It continues after an error, so that all
-    /// errors are reported together.
+    /// Adds the bucket to the options, if <c>--backup-url</c> is specified.
     /// </summary>
     private NodeOptions WithBucket(NodeOptions options)
     {

@@ -4,7 +4,11 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>The node's cluster: the members of a new one, or the one to join.</content>
+/// <content>
+/// The reader parses a node's options. This part reads <c>--members</c>, <c>--join</c> and <c>--cluster-id</c>: the
+/// node's cluster. <c>_specified[name]</c> has an option's text, and is null if it was not given. <c>AddError</c>
+/// records an error, and the reading continues with a placeholder, so that all errors are reported together.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>

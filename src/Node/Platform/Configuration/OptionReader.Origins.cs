@@ -2,7 +2,11 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>The origins of web pages.</content>
+/// <content>
+/// The reader parses a node's options. This part reads <c>--allow-origin</c>: the web pages that may use the API.
+/// <c>_specified[name]</c> has an option's text, and is null if it was not given. <c>AddError</c> records an error, and
+/// the reading continues with a placeholder, so that all errors are reported together.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>

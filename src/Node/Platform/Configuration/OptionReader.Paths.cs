@@ -2,7 +2,11 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>Paths. An existing one is accepted under any name, but nothing is created under a mistyped one.</content>
+/// <content>
+/// The reader parses a node's options. This part reads paths, and guards against creating a folder under a mistyped
+/// one. <c>Text(name)</c> returns an option's text, and reports a missing or empty one. <c>AddError</c> records an
+/// error, and the reading continues with a placeholder, so that all errors are reported together.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>

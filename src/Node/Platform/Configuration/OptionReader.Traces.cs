@@ -2,7 +2,11 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>Options about traces.</content>
+/// <content>
+/// The reader parses a node's options. This part reads those for exporting traces. <c>_specified[name]</c> has an
+/// option's text, and is null if it was not given. <c>AddError</c> records an error, and the reading continues with a
+/// placeholder, so that all errors are reported together.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>
@@ -25,10 +29,10 @@ public sealed partial class OptionReader
             }
         }
 
-        return isOn ? new OtlpOptions(ReadCollector(), Protocol(), ReadSampleRatio()) : null;
+        return isOn ? new OtlpOptions(ReadCollector(), ReadOtlpProtocol(), ReadSampleRatio()) : null;
     }
 
-    private OtlpProtocol? Protocol()
+    private OtlpProtocol? ReadOtlpProtocol()
     {
         switch (_specified["otlp-protocol"]?.Text.ToUpperInvariant())
         {

@@ -77,20 +77,7 @@ public sealed partial class OptionReader
         var http = ReadUrl(self, tls);
         var peer = ReadPeer(self);
         var join = ReadJoin();
-        // A node that joins has no initial members. Without --members and --join, it forms a cluster by itself.
-        if (join is not null && self is null)
-        {
-            members = [];
-        }
-        else if (members.IsEmpty)
-        {
-            members = [new Member(node, http, peer)];
-        }
-        else
-        {
-            // --members must list this node, with the same addresses as --http and --peer.
-            CheckSelf(node, http, peer, self);
-        }
+        members = InitialMembers(members, self, new Member(node, http, peer), joins: join is not null);
 
         var options = new NodeOptions
         {
@@ -133,11 +120,53 @@ public sealed partial class OptionReader
         ReadDeclared(options);
         // Add the object store for backups, if --backup-url names one.
         options = WithBucket(options);
+        CheckCombinations(options);
+        return options with
+        {
+            ClusterId = ReadClusterId(options.Cluster, members),
+            // The burst is how many bytes are sent before the rate applies. A specified rate applies at once.
+            SnapshotBurst = IsSpecified("snapshot-rate") ? 0 : options.SnapshotBurst,
+            Warnings = [.. _warnings],
+        };
+    }
 
+    /// <summary>The members with which a new cluster starts.</summary>
+    /// <param name="listed">The members of <c>--members</c>.</param>
+    /// <param name="listedSelf">This node's entry there; null if it has none.</param>
+    /// <param name="self">This node, with the addresses of <c>--http</c> and <c>--peer</c>.</param>
+    /// <param name="joins">Whether <c>--join</c> is specified.</param>
+    private ImmutableArray<Member> InitialMembers(
+        ImmutableArray<Member> listed,
+        Member? listedSelf,
+        Member self,
+        bool joins
+    )
+    {
+        if (joins && listedSelf is null)
+        {
+            // It gets the members from the cluster that it joins.
+            return [];
+        }
+
+        if (listed.IsEmpty)
+        {
+            // It forms a cluster by itself.
+            return [self];
+        }
+
+        CheckSelf(self.Id, self.Url, self.Peer, listedSelf);
+        return listed;
+    }
+
+    /// <summary>Checks the rules that involve several options.</summary>
+    private void CheckCombinations(NodeOptions options)
+    {
         // A node may listen beyond loopback only with --insecure, or if it requires TLS and authenticates its clients,
         // by certificates or by tokens.
-        var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || IsSpecified("admin-token-file"));
-        CheckListen(http, peer, options.Listen, allowsRemote: options.Insecure || isSecured);
+        var isSecured =
+            options.Tls is { IsOptional: false } tls && (tls.IsClientRequired || IsSpecified("admin-token-file"));
+        CheckListen(options.Http, options.Peer, options.Listen, allowsRemote: options.Insecure || isSecured);
+
         // Three heartbeats must fit into the election timeout, so that a lost one causes no election. Skip this after
         // an error, because one of the two durations may then be a default in place of an invalid value.
         if (_errors.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
@@ -149,23 +178,15 @@ public sealed partial class OptionReader
             );
         }
 
-        if (options.Failover == FailoverMode.Manual && members.Length == 1)
+        if (options.Failover == FailoverMode.Manual && options.Members.Length == 1)
         {
             AddError("failover", "can't be manual: this node is the only member, so it always leads");
         }
 
-        if (join is null && IsSpecified("promote"))
+        if (options.Join is null && IsSpecified("promote"))
         {
             AddError("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
         }
-
-        return options with
-        {
-            ClusterId = ReadClusterId(options.Cluster, members),
-            // The burst is how many bytes are sent before the rate applies. A specified rate applies at once.
-            SnapshotBurst = IsSpecified("snapshot-rate") ? 0 : options.SnapshotBurst,
-            Warnings = [.. _warnings],
-        };
     }
 
     /// <summary>

@@ -84,7 +84,10 @@ internal sealed class OptionSources
                         : $"'{argument}' is an unexpected argument{hint}"
                 );
                 // Skip its value, if it has one, so that it is not reported as a second error.
-                at += equalsSign < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
+                if (equalsSign < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1))
+                {
+                    at++;
+                }
             }
             else if (equalsSign >= 0)
             {
@@ -163,8 +166,8 @@ internal sealed class OptionSources
             return;
         }
 
-        // The finally block marks the file as unreadable if there are more errors than this by then.
-        var toleratedErrors = _errors.Count;
+        // The file counts as unreadable until it turns out to hold a JSON object.
+        IsFileUnreadable = true;
         try
         {
             var text = TextFile.Utf8(TextFile.ReadBytes(config.Text));
@@ -184,8 +187,7 @@ internal sealed class OptionSources
                 return;
             }
 
-            // The file is readable, so the errors that follow must not mark it as unreadable.
-            toleratedErrors = int.MaxValue;
+            IsFileUnreadable = false;
             var names = new HashSet<string>();
             foreach (var property in file.RootElement.EnumerateObject())
             {
@@ -207,10 +209,6 @@ internal sealed class OptionSources
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
         {
             _errors.Add($"{config.Source} {config.Text} can't be read: {OneLine.Of(unread)}");
-        }
-        finally
-        {
-            IsFileUnreadable = _errors.Count > toleratedErrors;
         }
     }
 
@@ -238,28 +236,7 @@ internal sealed class OptionSources
             return;
         }
 
-        // Convert the JSON value to the text that the command line would have for it. Null means a wrong type.
-        var takesList = option.Value is "LIST" or "NAMES" or "ORIGINS" or "HOSTS";
-        var text = property.Value.ValueKind switch
-        {
-            JsonValueKind.String => property.Value.GetString(),
-            // An integer may be written as 1000.0, which the options' parsers would reject.
-            JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole => whole.ToString(
-                CultureInfo.InvariantCulture
-            ),
-            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => property.Value.GetRawText(),
-            // {"n1": "A", "n2": "B"} becomes n1=A,n2=B.
-            JsonValueKind.Object when option.Name == "members" => string.Join(
-                ',',
-                property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")
-            ),
-            JsonValueKind.Array
-                when takesList
-                    && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
-                string.Join(',', property.Value.EnumerateArray().Select(member => member.GetString())),
-            _ => null,
-        };
-        if (text is null)
+        if (ToCommandLineText(option, property.Value) is not { } text)
         {
             _errors.Add(
                 option.Name == "members"
@@ -270,5 +247,30 @@ internal sealed class OptionSources
         }
 
         TryAdd(option.Name, text, source);
+    }
+
+    /// <summary>The text that the command line would have for a JSON value; null if it has a wrong type.</summary>
+    private static string? ToCommandLineText(OptionAttribute option, JsonElement value)
+    {
+        var takesList = option.Value is "LIST" or "NAMES" or "ORIGINS" or "HOSTS";
+        switch (value.ValueKind)
+        {
+            case JsonValueKind.String:
+                return value.GetString();
+            case JsonValueKind.Number when WholeNumber.Of(value) is { } whole:
+                // An integer may be written as 1000.0, which the options' parsers would reject.
+                return whole.ToString(CultureInfo.InvariantCulture);
+            case JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False:
+                return value.GetRawText();
+            case JsonValueKind.Object when option.Name == "members":
+                // {"n1": "A", "n2": "B"} becomes n1=A,n2=B.
+                return string.Join(',', value.EnumerateObject().Select(member => $"{member.Name}={member.Value}"));
+            case JsonValueKind.Array when takesList:
+                return value.EnumerateArray().All(item => item.ValueKind == JsonValueKind.String)
+                    ? string.Join(',', value.EnumerateArray().Select(item => item.GetString()))
+                    : null;
+            default:
+                return null;
+        }
     }
 }

@@ -44,9 +44,11 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
     private const int BytesPerToken = 32;
 
+    private const long LargeHeap = 2L << 30;
+
     /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
-        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsDuplicates = budgets.Plan.Heap < 2L << 30;
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsDuplicates = budgets.Plan.Heap < LargeHeap;
 
     /// <summary>How long a client may send nothing in the middle of a body.</summary>
     public TimeSpan MaxStall => maxStall;
@@ -90,15 +92,12 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <returns>False if the budget has too little memory.</returns>
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {
-        // Estimate the number of JSON values and names by their separators. A short body needs no reservation.
-        var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
+        var tokens = json.Length <= Block ? 0L : EstimateTokens(json);
         // One copy for the row, and one for the log entry.
         var copies = CountsDuplicates && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
-        return TryReserveExtra(
-            http,
-            owner,
-            Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length)
-        );
+        // The body itself is reserved already, and counts toward the maximum.
+        var bytes = Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length);
+        return TryReserveExtra(http, owner, bytes);
     }
 
     /// <summary>
@@ -126,43 +125,37 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     {
         var reader = http.Request.BodyReader;
         Reservation? memory = null;
-        Timer? stall = null;
+        Timer? stallTimer = null;
         try
         {
             while (true)
             {
                 var read = await reader.ReadAsync(stop);
                 var length = read.Buffer.Length;
-                // Within the loop, Complete means only that nothing has failed so far.
-                var status = ReceiveStatus.Complete;
                 ReportRead(http, length);
                 if (length > maxLength)
                 {
-                    status = ReceiveStatus.TooLong;
+                    return Discard(ReceiveStatus.TooLong, reader, read.Buffer, memory);
                 }
-                else if (
-                    length > UnchargedBytes
-                    && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone)
-                )
+
+                if (length > UnchargedBytes)
                 {
                     // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
-                    status = ReceiveStatus.OutOfMemory;
+                    memory ??= Open(http, owner);
+                    if (!memory.TryResize(length, Admission.OrAlone))
+                    {
+                        return Discard(ReceiveStatus.OutOfMemory, reader, read.Buffer, memory);
+                    }
                 }
-                else if (read.IsCompleted)
+
+                if (read.IsCompleted)
                 {
                     return (ReceiveStatus.Complete, read.Buffer);
                 }
-                else if (read.IsCanceled && stall is not null)
-                {
-                    status = ReceiveStatus.Stalled;
-                }
 
-                if (status != ReceiveStatus.Complete)
+                if (read.IsCanceled && stallTimer is not null)
                 {
-                    // Release the memory at once, so that some of many concurrent bodies can complete.
-                    memory?.Dispose();
-                    reader.AdvanceTo(read.Buffer.End);
-                    return (status, default);
+                    return Discard(ReceiveStatus.Stalled, reader, read.Buffer, memory);
                 }
 
                 // Consume nothing, so that the next read returns the body from its start.
@@ -171,20 +164,36 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                 // The timer cancels the next read if no more bytes come in time.
                 if (length > Block)
                 {
-                    stall ??= new Timer(
-                        static state => ((PipeReader)state!).CancelPendingRead(),
-                        reader,
-                        Timeout.Infinite,
-                        Timeout.Infinite
-                    );
-                    stall.Change(maxStall, Timeout.InfiniteTimeSpan);
+                    stallTimer ??= CreateStallTimer(reader);
+                    stallTimer.Change(maxStall, Timeout.InfiniteTimeSpan);
                 }
             }
         }
         finally
         {
             // The timer must not cancel a read of the connection's next request.
-            await (stall?.DisposeAsync() ?? default);
+            await (stallTimer?.DisposeAsync() ?? default);
         }
     }
+
+    /// <summary>Gives up on a body. Its memory is released at once, so that concurrent bodies can complete.</summary>
+    private static (ReceiveStatus Receipt, ReadOnlySequence<byte> Body) Discard(
+        ReceiveStatus why,
+        PipeReader reader,
+        ReadOnlySequence<byte> received,
+        Reservation? memory
+    )
+    {
+        memory?.Dispose();
+        reader.AdvanceTo(received.End);
+        return (why, default);
+    }
+
+    /// <summary>Creates a timer that cancels the reader's pending read. It is not started yet.</summary>
+    private static Timer CreateStallTimer(PipeReader reader) =>
+        new(static state => ((PipeReader)state!).CancelPendingRead(), reader, Timeout.Infinite, Timeout.Infinite);
+
+    /// <summary>Estimates the number of JSON values and names by their separators.</summary>
+    private static int EstimateTokens(ReadOnlySpan<byte> json) =>
+        json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
 }

@@ -91,29 +91,30 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             }
 
             var hasUnused = CloseIdleConnections();
-            // If nothing is being closed, no slot is about to become free, and waiting for one would not end.
-            if (Volatile.Read(ref _closing) == 0)
+            if (Volatile.Read(ref _closing) != 0)
             {
-                // The connections that were aborted above may have released their slots already.
-                if (TryReserve(memory))
-                {
-                    break;
-                }
+                // A connection is being closed, so its slot is about to become free.
+                await slotFreed.Task;
+                continue;
+            }
 
-                if (hasUnused)
-                {
-                    // Within a second, each unused connection is either used or can be closed.
-                    await Task.Delay(_retryDelay, time);
-                    continue;
-                }
+            // The connections that were aborted above may have released their slots already.
+            if (TryReserve(memory))
+            {
+                break;
+            }
 
+            if (!hasUnused)
+            {
+                // Every connection is busy, or was a moment ago.
                 Interlocked.Increment(ref _rejected);
                 connection.Abort(new ConnectionAbortedException("the node has reached its connection limit"));
                 await connection.DisposeAsync();
                 return null;
             }
 
-            await slotFreed.Task;
+            // Within a second, each unused connection is either used or can be closed.
+            await Task.Delay(_retryDelay, time);
         }
 
         var tracked = new TrackedConnection(connection, this, time, memory)
@@ -158,36 +159,39 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             .OrderBy(tracked => tracked.IdleSince)
             .ToList();
         var unused = idle.FindAll(tracked => !tracked.WasUsed);
-        // First the unused connections except for the newest, then those that have been idle long enough.
-        var protectedNewest = max / 8;
         var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
+
+        // The order of closing: unused connections except for the newest, then used ones that have been idle long
+        // enough, and last those newest unused ones, once they have been idle as long.
+        var protectedNewest = max / 8;
+        var candidates = unused.SkipLast(protectedNewest).Union(longIdle.OrderByDescending(tracked => tracked.WasUsed));
 
         // Keep a small share of the slots closing at a time, and at least one.
         var maxClosing = 1 + (max / 64);
-        var closing = unused
-            .SkipLast(protectedNewest)
-            .Union(longIdle.OrderByDescending(tracked => tracked.WasUsed))
-            .Take(Math.Max(0, maxClosing - Volatile.Read(ref _closing)))
-            .ToList();
-        foreach (var tracked in closing)
+        foreach (var tracked in candidates.Take(Math.Max(0, maxClosing - Volatile.Read(ref _closing))).ToList())
         {
-            lock (_gate)
-            {
-                if (!_connections.ContainsKey(tracked))
-                {
-                    // It has closed by itself meanwhile.
-                    continue;
-                }
-
-                tracked.IsClosing = true;
-                _closing++;
-            }
-
-            Interlocked.Increment(ref _closed);
-            tracked.Abort(new ConnectionAbortedException("closed while idle, to free its slot"));
+            Close(tracked);
         }
 
         return unused.Count > 0;
+    }
+
+    private void Close(TrackedConnection idle)
+    {
+        lock (_gate)
+        {
+            if (!_connections.ContainsKey(idle))
+            {
+                // It has closed by itself meanwhile.
+                return;
+            }
+
+            idle.IsClosing = true;
+            _closing++;
+        }
+
+        Interlocked.Increment(ref _closed);
+        idle.Abort(new ConnectionAbortedException("closed while idle, to free its slot"));
     }
 
     private void WarnFull()

@@ -12,8 +12,16 @@ namespace RaftCluster.Node.Platform.Connections;
 /// that <see cref="ConnectionSlots"/> can find idle connections, and owns the connection's reservations.
 /// </summary>
 /// <remarks>
-/// A request is either a stream, which is long-lived like a change feed, or a short request. A busy connection can't be
-/// closed for a new one. So when the port is crowded, it is charged to the share of its caller, called its owner.
+/// A request is either a stream, which is long-lived like a change feed, or a short request. The connection has three
+/// kinds of reservations:
+/// <list type="bullet">
+/// <item>
+/// <see cref="Charges"/> is for the connection itself. A busy one can't be closed for a new one, so on a crowded port
+/// it counts against the share of its caller, called its owner.
+/// </item>
+/// <item><see cref="TryCoverRequests"/> reserves memory for concurrent short requests, which HTTP/2 allows.</item>
+/// <item><see cref="Input"/> is for bytes that were received and not read yet.</item>
+/// </list>
 /// </remarks>
 /// <param name="connection">The connection.</param>
 /// <param name="portSlots">The slots of its port.</param>
@@ -26,8 +34,8 @@ internal sealed class TrackedConnection(
     Reservation? memory
 ) : ConnectionContext
 {
-    // The memory that is reserved for concurrent short requests. These slots are unrelated to those of the port.
-    private readonly RequestSlots _requestSlots = new();
+    // The memory that is reserved for concurrent short requests.
+    private readonly RequestSlots _requestMemory = new();
     private int _activeRequests;
     private int _isTrimRegistered;
     private long _idleSince = time.GetTimestamp();
@@ -58,7 +66,7 @@ internal sealed class TrackedConnection(
     public bool IsClosing { get; set; }
 
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
-    public bool LacksSlots => ShortRequests > _requestSlots.Count;
+    public bool LacksSlots => ShortRequests > _requestMemory.Count;
 
     /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
     public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;
@@ -149,10 +157,10 @@ internal sealed class TrackedConnection(
     {
         if (Interlocked.Exchange(ref _isTrimRegistered, 1) == 0)
         {
-            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _requestSlots.Trim(ShortRequests), this);
+            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _requestMemory.Trim(ShortRequests), this);
         }
 
-        return _requestSlots.TryCover(ShortRequests, pool, owner);
+        return _requestMemory.TryCover(ShortRequests, pool, owner);
     }
 
     /// <summary>
@@ -181,7 +189,7 @@ internal sealed class TrackedConnection(
         }
         finally
         {
-            _requestSlots.Trim(requests: 0);
+            _requestMemory.Trim(requests: 0);
             Charges.Dispose();
             Input?.Dispose();
             portSlots.Release(this);

@@ -7,6 +7,10 @@ namespace RaftCluster.Node.Platform.Security;
 /// A value that is parsed from a few small files and reloaded when they change, so that certificates and tokens can be
 /// replaced while a node runs. The files are polled when the value is read, at most every few seconds. Thread-safe.
 /// </summary>
+/// <remarks>
+/// While the files are unusable, there are two policies. By default the previous value stays, which suits certificates.
+/// With a <see cref="Fallback"/>, a substitute takes its place, so that deleting a file of tokens withdraws them.
+/// </remarks>
 internal sealed partial class WatchedFiles<T>
     where T : class
 {
@@ -21,6 +25,8 @@ internal sealed partial class WatchedFiles<T>
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly Lock _gate = new();
+
+    // The bytes that a poll compares the files with, to find out whether they have changed.
     private byte[][] _contents;
     private volatile T _current;
 
@@ -98,56 +104,68 @@ internal sealed partial class WatchedFiles<T>
         {
             var contents = ReadContents();
             var isSame = contents.Zip(_contents).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
-            if (isSame)
+            if (!isSame)
             {
-                // Outside the fallback, these are the good contents, so a later failure deserves a new warning.
-                if (!_isInFallback)
-                {
-                    _lastReason = null;
-                }
-
-                return;
+                Reload(contents);
             }
-
-            if (Fallback is not null)
+            else if (!_isInFallback)
             {
-                // Remember them before parsing, so that the next poll finds malformed contents unchanged, and does not
-                // parse them again.
-                _contents = contents;
+                // These are the good contents, so a later failure deserves a new warning.
+                _lastReason = null;
             }
-
-            var next = _read(contents);
-            if (_validateChange?.Invoke(_current, next) is { } reason)
-            {
-                WarnUnchanged(reason);
-                return;
-            }
-
-            _current = next;
-            _contents = contents;
-            _lastReason = null;
-            _isInFallback = false;
-            LogRead(_log, string.Join(", ", _files));
         }
         catch (Exception unusable) when (Fallback is not null && IsCausedByFiles(unusable))
         {
-            if (unusable is not InvalidDataException)
-            {
-                // Store a dummy, so that the same contents count as new when the files are back.
-                _contents = [.. _files.Select(static _ => new byte[] { byte.MaxValue })];
-            }
-
-            var reason = OneLine.Of(unusable);
-            // Create the fallback, which logs a warning, only when the reason is new.
-            _current = _isInFallback && _lastReason == reason ? _current : Fallback(reason);
-            _lastReason = reason;
-            _isInFallback = true;
+            SwitchToFallback(Fallback, unusable);
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             // Perhaps only some of the files are replaced so far. The next poll finds the rest.
             WarnUnchanged(OneLine.Of(unusable));
         }
+    }
+
+    /// <summary>Parses contents that have changed, and makes them the current value if that is allowed.</summary>
+    private void Reload(byte[][] contents)
+    {
+        if (Fallback is not null)
+        {
+            // The fallback is polled often. Remember the contents first, so that malformed ones are parsed only once.
+            _contents = contents;
+        }
+
+        var next = _read(contents);
+        if (_validateChange?.Invoke(_current, next) is { } reason)
+        {
+            WarnUnchanged(reason);
+            return;
+        }
+
+        _current = next;
+        _contents = contents;
+        _lastReason = null;
+        _isInFallback = false;
+        LogRead(_log, string.Join(", ", _files));
+    }
+
+    private void SwitchToFallback(Func<string, T> createFallback, Exception failure)
+    {
+        var isMissingOrForbidden = failure is not InvalidDataException;
+        if (isMissingOrForbidden)
+        {
+            // Store a dummy, so that the files count as changed when they are back, even with their old contents.
+            _contents = [.. _files.Select(static _ => new byte[] { byte.MaxValue })];
+        }
+
+        // Creating the fallback logs a warning, so do that only when the reason is new.
+        var reason = OneLine.Of(failure);
+        if (!_isInFallback || _lastReason != reason)
+        {
+            _current = createFallback(reason);
+        }
+
+        _lastReason = reason;
+        _isInFallback = true;
     }
 
     /// <summary>

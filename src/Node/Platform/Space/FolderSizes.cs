@@ -20,47 +20,62 @@ internal static class FolderSizes
         var rowFiles = Files(Path.Combine(data, rows)).ToHashSet();
         foreach (var name in Folders(data))
         {
-            var files = Files(Path.Combine(data, name));
+            var folder = Path.Combine(data, name);
+            var files = Files(folder);
             var bytes = files.Sum(file => file.Bytes);
-            usage = name switch
+            if (name == LogFolder.Name)
             {
                 // The log's spare file, which becomes its next segment, is counted separately.
-                LogFolder.Name
-                    when files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes) is var spare =>
-                    usage with
-                    {
-                        Log = bytes - spare,
-                        Spare = spare,
-                    },
-                _ when name == rows => usage with { Rows = bytes },
+                var spare = files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes);
+                usage = usage with { Log = bytes - spare, Spare = spare };
+            }
+            else if (name == rows)
+            {
+                usage = usage with { Rows = bytes };
+            }
+            else if (name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal))
+            {
                 // A snapshot that is being sent. A file with the same name and length as one of the rows' is a hard
                 // link to it, and takes no additional space.
-                _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) => usage with
-                {
-                    Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes),
-                },
+                var notLinked = files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes);
+                usage = usage with { Snapshots = usage.Snapshots + notLinked };
+            }
+            else if (name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal))
+            {
                 // Another folder of rows than the current one is a snapshot that is being received.
-                _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with
+                usage = usage with
                 {
                     Snapshots = usage.Snapshots + bytes,
-                },
+                };
+            }
+            else if (name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal))
+            {
                 // A damaged log that was set aside (renamed).
-                _ when name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal) => usage with
+                usage = usage with
                 {
                     Aside = usage.Aside + bytes,
-                },
-                LeaderlessName => usage with { Copies = TotalSize(Path.Combine(data, name)) },
-                // A damaged replica that was set aside.
-                _ when name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal) => usage with
-                {
-                    Aside = usage.Aside + TotalSize(Path.Combine(data, name)),
-                },
-                BackupsName => usage with { Backups = TotalSize(Path.Combine(data, name)) },
-                _ => usage with { Other = usage.Other + TotalSize(Path.Combine(data, name)) },
-            };
+                };
+            }
+            else
+            {
+                usage = AddNestedFolder(usage, name, TotalSize(folder));
+            }
         }
 
         return usage;
+    }
+
+    /// <summary>Adds a folder that may have subfolders, given its size with those.</summary>
+    private static DiskUsage AddNestedFolder(DiskUsage usage, string name, long bytes)
+    {
+        var isDamagedReplica = name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal);
+        return name switch
+        {
+            LeaderlessName => usage with { Copies = bytes },
+            BackupsName => usage with { Backups = bytes },
+            _ when isDamagedReplica => usage with { Aside = usage.Aside + bytes },
+            _ => usage with { Other = usage.Other + bytes },
+        };
     }
 
     private static long TotalSize(string folder) =>

@@ -21,7 +21,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     private long _failed;
 
     // The highest total of lost spans so far, and the total in the last log line.
-    private long _lost;
+    private long _highestLost;
     private long _reportedLost;
     private long? _warnedAt;
 
@@ -41,25 +41,10 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
             _handled += count;
             _failed += arrived ? 0 : count;
             var lost = Lost;
-            if (lost > _lost)
+            if (lost > _highestLost)
             {
-                _lost = lost;
-                if (_warnedAt is not { } at || time.GetElapsedTime(at) >= WarningInterval)
-                {
-                    _reportedLost = lost;
-                    _warnedAt = time.GetTimestamp();
-                    _isWarningActive = true;
-
-                    // If this batch arrived, the new losses are spans that the full queue has dropped.
-                    LogLost(
-                        log,
-                        endpoint,
-                        lost,
-                        arrived
-                            ? "more of them are made than can be sent"
-                            : _reasons.Last ?? "the collector rejected them"
-                    );
-                }
+                _highestLost = lost;
+                WarnIfDue(lost, arrived);
             }
             else if (arrived && _isWarningActive)
             {
@@ -81,6 +66,24 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                 LogLost(log, endpoint, lost, _reasons.Last ?? "the node stops");
             }
         }
+    }
+
+    private void WarnIfDue(long lost, bool lastBatchArrived)
+    {
+        if (_warnedAt is { } warnedAt && time.GetElapsedTime(warnedAt) < WarningInterval)
+        {
+            return;
+        }
+
+        _reportedLost = lost;
+        _warnedAt = time.GetTimestamp();
+        _isWarningActive = true;
+
+        // If the last batch arrived, the new losses are spans that the full queue has dropped.
+        var reason = lastBatchArrived
+            ? "more of them are made than can be sent"
+            : _reasons.Last ?? "the collector rejected them";
+        LogLost(log, endpoint, lost, reason);
     }
 
     /// <summary>
