@@ -94,7 +94,7 @@ public sealed class LeaderlessModelTests
                 MaxItems: int.MaxValue
             )
             {
-                ClientRead = read,
+                MergedRowContext = read,
                 ReplacedVersions = read?.Seen,
             };
             var stamped = write.Add(ReplicaRecord.TryRead(_records[place])!, (ulong)place + 1, floor: 0);

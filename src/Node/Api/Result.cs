@@ -203,7 +203,7 @@ internal abstract record Result
     public sealed record MovesPaused(bool IsPaused) : Result;
 
     /// <summary>Another node's response was already relayed to the caller.</summary>
-    public sealed record RespondedElsewhere : Result;
+    public sealed record AlreadyResponded : Result;
 
     /// <summary>The caller forbids forwarding, and must send the request to the leader itself.</summary>
     public sealed record Redirect(Member Leader) : Result;

@@ -25,7 +25,7 @@ internal static class OpenRequests
         var connection = call.Http.Features.Get<TrackedConnection>()!;
         var owner = OwnerByCredentials(call);
         // A connection comes with slots for a few requests. Further concurrent ones need more from the node's budget.
-        if (connection.LacksSlots && !connection.TryCoverRequests(budgets.Requests, owner))
+        if (connection.LacksRequestMemory && !connection.TryCoverRequests(budgets.Requests, owner))
         {
             return Reject(budgets.Requests);
         }

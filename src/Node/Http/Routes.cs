@@ -63,10 +63,10 @@ internal static partial class Routes
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
-        Get(TableDispatch.Table(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
-        Post(TableDispatch.Table(WriteRow.PostAsync, LeaderlessRowsEndpoint.PostAsync), RowSpec.PostInTable),
+        Get(TableDispatch.ByKindOfTable(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
+        Post(TableDispatch.ByKindOfTable(WriteRow.PostAsync, LeaderlessRowsEndpoint.PostAsync), RowSpec.PostInTable),
         Delete(
-            TableDispatch.Table(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync),
+            TableDispatch.ByKindOfTable(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync),
             RangeSpec.DeleteInTable
         )
     )
@@ -81,10 +81,10 @@ internal static partial class Routes
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
-        Get(TableDispatch.Table(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
-        Put(TableDispatch.Table(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
-        Patch(TableDispatch.Table(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable),
-        Delete(TableDispatch.Table(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable)
+        Get(TableDispatch.ByKindOfTable(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
+        Put(TableDispatch.ByKindOfTable(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
+        Patch(TableDispatch.ByKindOfTable(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable),
+        Delete(TableDispatch.ByKindOfTable(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable)
     )
     {
         AcceptsReplicaOptions = true,

@@ -122,7 +122,7 @@ public sealed class MemoryRoomTests
     public void Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
     {
         var room = new MemoryBudget("bodies", 16 << 20);
-        var bodies = new BodyReceiver(room, _patience) { CountsDuplicates = isSmall };
+        var bodies = new BodyReceiver(room, _patience) { ChargesCopies = isSmall };
 
         Assert.True(bodies.TryReserveToParse(new OpenRequest().Http, "client", new byte[length]));
 

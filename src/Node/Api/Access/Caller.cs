@@ -67,7 +67,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Caller? Writer { get; init; }
 
     /// <summary>Whether any of its rights is limited to some rows.</summary>
-    public bool HasLimits => IsLimited || WithoutRoles is not null;
+    public bool HasScopesOrRoles => IsLimited || WithoutRoles is not null;
 
     /// <summary>
     /// The same caller with a right that is limited to the given scopes. With no scopes it has access to no rows.

@@ -51,7 +51,7 @@ internal static class BackupRequest
             await PrepareAndRespondAsync(
                 request,
                 since,
-                new CopyBackupOptions(
+                new LeaderlessBackupOptions(
                     IsLocal: request.Options.Consistency == ReadConsistency.Local,
                     AsFile: !supportsNewestFormat
                 )
@@ -66,7 +66,7 @@ internal static class BackupRequest
     private static async ValueTask PrepareAndRespondAsync(
         RequestContext request,
         long? since,
-        CopyBackupOptions options
+        LeaderlessBackupOptions options
     )
     {
         Problem? problem = null;

@@ -102,7 +102,7 @@ internal static class LeadershipRequests
         else if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
         {
             // The leader's response has already been passed to the client.
-            return new Result.RespondedElsewhere();
+            return new Result.AlreadyResponded();
         }
 
         // The leader did not respond, or this node has just stopped leading. Wait briefly for a new leader.
@@ -143,7 +143,7 @@ internal static class LeadershipRequests
                 : await request.ForwardAsync(member, body, deadline);
             if (forwarded == Forwarded.Answered)
             {
-                result = new Result.RespondedElsewhere();
+                result = new Result.AlreadyResponded();
             }
             else
             {

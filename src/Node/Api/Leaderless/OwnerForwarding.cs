@@ -63,7 +63,7 @@ internal static class OwnerForwarding
         }
 
         await request.RespondAsync(
-            forwarded == Forwarded.Answered ? new Result.RespondedElsewhere() : new Result.Rejected(NoResponse(name))
+            forwarded == Forwarded.Answered ? new Result.AlreadyResponded() : new Result.Rejected(NoResponse(name))
         );
         return true;
     }

@@ -241,7 +241,7 @@ internal static class ReplicaRejections
         );
 
     /// <summary>Rejects a context that comes with a patch; null when there is none.</summary>
-    public static Problem? OfContext(RequestContext request) =>
+    public static Problem? RejectContext(RequestContext request) =>
         request.Options.Replicas?.Resolve is null
             ? null
             : Problem.Malformed(

@@ -30,7 +30,7 @@ internal static partial class ReplicaRowRequests
             // An explicit 0 means "never". A 0 from the table means that it has no default.
             ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
             // A context (Raft-Resolve) names versions to replace, and this request replaces none.
-            ?? ReplicaRejections.OfContext(request);
+            ?? ReplicaRejections.RejectContext(request);
         var earlyResponse = problem is not null
             ? new Result.Rejected(problem)
             : await RaiseStateVersionAsync(request, deadline);

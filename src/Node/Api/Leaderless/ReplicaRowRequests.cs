@@ -168,7 +168,7 @@ internal static partial class ReplicaRowRequests
             return problem;
         }
 
-        return ReplicaRejections.OfContext(request);
+        return ReplicaRejections.RejectContext(request);
     }
 
     /// <summary>Builds the write that applies the steps.</summary>

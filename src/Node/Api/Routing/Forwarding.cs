@@ -19,7 +19,7 @@ internal static class Forwarding
     /// </summary>
     private static readonly TimeSpan _minTimeForRetry = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Result _relayed = new Result.RespondedElsewhere();
+    private static readonly Result _relayed = new Result.AlreadyResponded();
 
     /// <summary>
     /// Like <see cref="TryAsync"/>, for a write. A write that another node forwarded is not forwarded again, but it

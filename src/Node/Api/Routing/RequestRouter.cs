@@ -93,7 +93,7 @@ internal static class RequestRouter
         }
 
         // There is no common home if some table has no homes (a null route), or if the homes differ.
-        if (routes.Count == 0 || routes.Exists(route => route is null || route.Site?.Name != routes[0]?.Site?.Name))
+        if (routes.Count == 0 || routes.Exists(route => route is null || route.RemoteHome?.Name != routes[0]?.RemoteHome?.Name))
         {
             return null;
         }
@@ -164,7 +164,7 @@ internal static class RequestRouter
 
         return route with
         {
-            Site = link,
+            RemoteHome = link,
         };
     }
 
@@ -181,7 +181,7 @@ internal static class RequestRouter
     private static HomeRoute Rejected(HomeRoute route, string why) =>
         route with
         {
-            Rejection = HomeWrite.HomeUnavailable(why),
+            Rejection = HomeWrite.HomeUnavailableError(why),
         };
 
     /// <summary>

@@ -15,10 +15,10 @@ namespace RaftCluster.Node.Api;
 internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raises, bool isForced) : Write
 {
     // The members of the request's JSON body.
-    public const string Force = "force";
+    public const string ForceMember = "force";
     public const string RevisionMember = "revision";
-    public const string Raise = "raise";
-    public const string Age = "olderThan";
+    public const string RaiseMember = "raise";
+    public const string AgeMember = "olderThan";
 
     // The subscriptions that have limited the compaction. Prepare finds them, and the response lists them.
     private IReadOnlyList<string> _heldBy = [];
@@ -50,10 +50,10 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         {
             if (hasRevision)
             {
-                return Problem.Malformed(Age, $"'{RevisionMember}' and '{Age}' can't both be specified");
+                return Problem.Malformed(AgeMember, $"'{RevisionMember}' and '{AgeMember}' can't both be specified");
             }
 
-            return raises ? Problem.Malformed(Raise, $"'{Raise}' goes with '{RevisionMember}'") : null;
+            return raises ? Problem.Malformed(RaiseMember, $"'{RaiseMember}' goes with '{RevisionMember}'") : null;
         }
 
         if (!hasRevision)
@@ -85,7 +85,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             return Plan.Reject(
                 Problem.Malformed(
                     RevisionMember,
-                    $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"
+                    $"revision {revision} has not happened yet; with \"{RaiseMember}\":true it happens now"
                 )
             );
         }
@@ -104,8 +104,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
                     ProblemCode.Conflict,
                     $"raising the revision drops all history, and these subscriptions would be lost: "
                         + $"{string.Join(", ", names)}; "
-                        + $"with \"{Force}\":true it is done",
-                    Raise
+                        + $"with \"{ForceMember}\":true it is done",
+                    RaiseMember
                 )
             );
         }

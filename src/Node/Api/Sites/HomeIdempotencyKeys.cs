@@ -90,7 +90,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var outcome = FindMarker(request.Node);
 
         // Only a write that goes to another site needs a marker.
-        if (outcome is null && route.Site is not null)
+        if (outcome is null && route.RemoteHome is not null)
         {
             // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
             var requirement = new TableRequirement(route.Table, route.DefinitionRevision);
@@ -114,7 +114,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             Outcome.KeyReused => (null, Rejections.KeyReused(outcome.Revision)),
             Outcome.Failed => (
                 null,
-                HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")
+                HomeWrite.HomeUnavailableError($"the definition of {route.Table} has just changed; nothing was done")
             ),
             // The marker was stored just now, or none is needed.
             _ => (null, null),
@@ -149,7 +149,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         }
 
         var localSite = OwnSite.Read(rows)?.Name;
-        return [.. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.Site?.Name)];
+        return [.. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.RemoteHome?.Name)];
     }
 
     /// <summary>

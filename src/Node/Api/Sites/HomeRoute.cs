@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevision)
 {
     /// <summary>The home, if it is another site; null when it is this site, or no site can write the row.</summary>
-    public SiteRow? Site { get; init; }
+    public SiteRow? RemoteHome { get; init; }
 
     /// <summary>Why no site can write it now; null when one can.</summary>
     public Problem? Rejection { get; init; }
@@ -21,7 +21,7 @@ internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevisi
     public bool IsCatchingUp { get; init; }
 
     /// <summary>Whether this site writes it.</summary>
-    public bool IsLocal => Site is null && Rejection is null;
+    public bool IsLocal => RemoteHome is null && Rejection is null;
 }
 
 /// <summary>The site that sent a request to the home of its rows.</summary>

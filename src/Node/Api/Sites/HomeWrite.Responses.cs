@@ -105,16 +105,16 @@ internal sealed partial class HomeWrite
         }
 
         // Otherwise ask the site whether it still has the row as this request wrote it. Revision 0 means no row.
-        var isFormerHome = site.Name != _route.Site?.Name;
+        var isFormerHome = site.Name != _route.RemoteHome?.Name;
         var remote = await channel.QueryRowAsync(site, withVersion: isFormerHome, deadline);
-        var isUnchangedThere = remote.Tag > 0 && remote.Tag == written.Tag;
+        var isUnchangedThere = remote.RowRevision > 0 && remote.RowRevision == written.RowRevision;
         if (!isUnchangedThere)
         {
             return false;
         }
 
         // A former home does not know what the current home has written since, which may be here already.
-        return !isFormerHome || HasVersionId(row, remote.Version);
+        return !isFormerHome || HasVersionId(row, remote.VersionId);
     }
 
     /// <summary>Whether a local row is still current, and its version has this id, the same at all sites.</summary>

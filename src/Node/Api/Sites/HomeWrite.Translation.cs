@@ -50,11 +50,11 @@ internal sealed partial class HomeWrite
             return (default, NotDoneError(site, remote));
         }
 
-        var homeHasSameVersion = remote.Version == localVersion;
+        var homeHasSameVersion = remote.VersionId == localVersion;
         return (isIfMatch, homeHasSameVersion) switch
         {
             // The home checks its own tag again, because the row may change before the write arrives.
-            (true, true) => (Precondition.RevisionIn(remote.Tag), null),
+            (true, true) => (Precondition.RevisionIn(remote.RowRevision), null),
             // The home has another version than the one that the client has read.
             (true, false) => (default, ChangedAtHomeError(site)),
             // If-None-Match fails if the home has the listed version, and otherwise holds.
@@ -86,7 +86,7 @@ internal sealed partial class HomeWrite
         if (
             FindRow(_route.Key) is not { } row
             || !request.Options.When.Accepts(row.Revision)
-            || !homeCondition.Accepts(remote.Tag)
+            || !homeCondition.Accepts(remote.RowRevision)
         )
         {
             return (0, ChangedAtHomeError(site));
@@ -94,7 +94,7 @@ internal sealed partial class HomeWrite
 
         // channel.Lease is the lease that the request names. It must be the row's own, and the home's row must be on a
         // lease too (0 means none).
-        return row.Lease == channel.Lease && remote.Lease != 0 ? (remote.Lease, null) : (0, ForeignLease(site));
+        return row.Lease == channel.Lease && remote.Lease != 0 ? (remote.Lease, null) : (0, ForeignLeaseError(site));
     }
 
     /// <summary>

@@ -51,10 +51,10 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
 
     /// <summary>The error for a home that can't serve the request now.</summary>
-    public static Problem HomeUnavailable(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
+    public static Problem HomeUnavailableError(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
     /// <summary>Rejects a lease of this cluster, which does not exist at the home.</summary>
-    public static Problem ForeignLease(SiteRow site) =>
+    public static Problem ForeignLeaseError(SiteRow site) =>
         Problem.Malformed(
             "lease",
             $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. "
@@ -71,7 +71,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         {
             await request.RejectAsync(rejection);
         }
-        else if (_route.Site is not { } site)
+        else if (_route.RemoteHome is not { } site)
         {
             await channel.RespondLocallyAsync();
         }
@@ -119,7 +119,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
-        if (_route.Site is { } site)
+        if (_route.RemoteHome is { } site)
         {
             await WriteAtHomeAsync(site, isRetry: markerRevision is not null, deadline);
         }
@@ -130,10 +130,10 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     }
 
     private static Problem HomeIsElsewhereError(SiteRow site) =>
-        HomeUnavailable($"the row is written at the site {site.Name} alone; nothing changed");
+        HomeUnavailableError($"the row is written at the site {site.Name} alone; nothing changed");
 
     private static Problem NotDoneError(SiteRow site, HomeReply reply) =>
-        HomeUnavailable($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
+        HomeUnavailableError($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
 
     private static Problem ChangedAtHomeError(SiteRow site) =>
         new(
@@ -155,7 +155,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// </summary>
     private ValueTask RespondLocallyAsync()
     {
-        request.RejectionUnlessReplayed = _route.Site is { } site ? HomeIsElsewhereError(site) : _route.Rejection;
+        request.RejectionUnlessReplayed = _route.RemoteHome is { } site ? HomeIsElsewhereError(site) : _route.Rejection;
         return channel.RespondLocallyAsync();
     }
 
@@ -191,12 +191,12 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait,
             request.Node.Time
         );
-        var homeHasRow = reply.Tag > 0;
+        var homeHasRow = reply.RowRevision > 0;
         if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered)
         {
             await request.RejectAsync(NotDoneError(site, reply));
         }
-        else if (homeHasRow && await WaitForReplicationAsync(site, reply.Tag, timeout) is not null)
+        else if (homeHasRow && await WaitForReplicationAsync(site, reply.RowRevision, timeout) is not null)
         {
             // That revision has arrived here in time.
             await channel.RespondLocallyAsync();
@@ -222,7 +222,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         // A local lease can be translated only if an If-Match ties it to the row's current version.
         if (channel.Lease != 0 && request.Options.When.Kind != PreconditionKind.RevisionIn)
         {
-            await request.RejectAsync(ForeignLease(site));
+            await request.RejectAsync(ForeignLeaseError(site));
             return;
         }
 

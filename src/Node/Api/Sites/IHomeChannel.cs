@@ -76,13 +76,13 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
     public long WrittenRevision { get; init; }
 
     /// <summary>The row's revision at that site; 0 for none.</summary>
-    public long Tag { get; init; }
+    public long RowRevision { get; init; }
 
     /// <summary>The lease that the row is on at that site; 0 for none.</summary>
     public long Lease { get; init; }
 
     /// <summary>The id that the row's version has at all sites; null if it was not requested.</summary>
-    public string? Version { get; init; }
+    public string? VersionId { get; init; }
 
     /// <summary>The key that the site generated; null for none.</summary>
     public byte[]? GeneratedKey { get; init; }

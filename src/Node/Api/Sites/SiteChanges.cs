@@ -169,7 +169,7 @@ internal sealed class SiteChanges(
             return (null, problem);
         }
 
-        return (builder.Copy(table, revision, after, withLost), null);
+        return (builder.ReadTablePage(table, revision, after, withLost), null);
     }
 
     /// <returns>Why the requesting site is not served; null if the page was read.</returns>

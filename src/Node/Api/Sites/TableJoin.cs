@@ -25,7 +25,7 @@ internal sealed class TableJoin(string site, string table) : Write
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
         // The lineage records which other sites' tables this one has merged with, and stores the permission.
         var (storedLineage, lineageRevision) = TableLineage.Read(rows, table);
-        var lineage = TableLineage.Of(storedLineage, found?.Definition.Sharing ?? default);
+        var lineage = TableLineage.OfSharing(storedLineage, found?.Definition.Sharing ?? default);
         if (found is { Definition.Sites.IsEmpty: true })
         {
             return Reject($"{table} is not shared: run 'raftctl table share' first");
@@ -51,7 +51,7 @@ internal sealed class TableJoin(string site, string table) : Write
         // The transaction fails if the definition or the lineage has changed since they were read. Revision 0 requires
         // that the table still does not exist here.
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
-        var join = (lineage with { MayJoin = true }).ToReplace(unchanged, lineageRevision);
+        var join = (lineage with { MayJoin = true }).ToConditionalWrite(unchanged, lineageRevision);
         // Only nodes that read this entry format know version 2 of the merge rules.
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }

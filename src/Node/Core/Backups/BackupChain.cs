@@ -188,7 +188,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
 
         // Writes to tables without a leader make no log entries, so only the times order two such files.
-        if (next.HasReplicas && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
+        if (next.HasLeaderlessRows && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
         {
             return $"{file} has older rows of tables without a leader than {previous.File} before it: "
                 + $"name them in their order";

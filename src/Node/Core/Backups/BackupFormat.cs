@@ -21,7 +21,7 @@ internal static class BackupFormat
     public const int OfSegments = 4;
 
     /// <summary>The format that has the rows of tables without a leader in pieces.</summary>
-    public const int Version = 3;
+    public const int WithLeaderlessPieces = 3;
 
     /// <summary>The format that has those rows as a file.</summary>
     public const int WithLeaderlessFile = 2;

@@ -124,7 +124,7 @@ internal sealed record BackupHeader
 
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
-    public bool HasReplicas => Format is BackupFormat.WithLeaderlessFile or BackupFormat.Version;
+    public bool HasLeaderlessRows => Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces;
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
@@ -132,7 +132,7 @@ internal sealed record BackupHeader
         this switch
         {
             { IsSegment: true } => BackupFormat.OfSegments,
-            { Leaderless.IsDefault: false } => BackupFormat.Version,
+            { Leaderless.IsDefault: false } => BackupFormat.WithLeaderlessPieces,
             _ when !Files.IsDefaultOrEmpty && Files[^1].Name == ReplicasFile.Name => BackupFormat.WithLeaderlessFile,
             _ => BackupFormat.Plain,
         };

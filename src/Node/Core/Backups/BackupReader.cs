@@ -133,7 +133,7 @@ internal sealed class BackupReader : IDisposable
     /// <summary>Copies a piece with rows of tables without a leader. Only one format has such pieces.</summary>
     private void ReadLeaderlessPiece(Func<BackupFile, Stream> open)
     {
-        if (Header.Format != BackupFormat.Version)
+        if (Header.Format != BackupFormat.WithLeaderlessPieces)
         {
             throw DamageError(Offset - 1, "an unexpected section starts here");
         }

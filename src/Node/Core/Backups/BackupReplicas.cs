@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>How a backup reads the rows of tables without a leader.</summary>
 /// <param name="IsLocal">Whether fewer replicas than a majority are enough.</param>
 /// <param name="AsFile">Whether to write them as a file, for an older client that knows only backup format 2.</param>
-internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsFile = false);
+internal readonly record struct LeaderlessBackupOptions(bool IsLocal = false, bool AsFile = false);
 
 /// <summary>
 /// The part of a backup that has the rows of tables without a leader. They are normally streamed in pieces, and the

@@ -137,7 +137,7 @@ public sealed class BackupSource(
     /// <exception cref="StorageException">The checkpoint failed.</exception>
     internal async Task<PreparedBackup> PrepareFullAsync(
         CancellationToken token,
-        CopyBackupOptions replicaOptions = default,
+        LeaderlessBackupOptions replicaOptions = default,
         DateTimeOffset? caughtUpAt = null
     )
     {
@@ -246,7 +246,7 @@ public sealed class BackupSource(
     /// <returns>Null when there are no such tables.</returns>
     internal async Task<BackupReplicas?> GatherLeaderlessRowsAsync(
         CancellationToken token,
-        CopyBackupOptions replicaOptions = default
+        LeaderlessBackupOptions replicaOptions = default
     )
     {
         if (GatherLeaderlessRows is null)

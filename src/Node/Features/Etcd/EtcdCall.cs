@@ -129,7 +129,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// Looks up the caller's current rights; false if its token was revoked. A request that needed no token has no
     /// caller, and gives true and null.
     /// </summary>
-    public bool TryRefreshCaller(out Caller? caller)
+    public bool TryFindCurrentCaller(out Caller? caller)
     {
         caller = Caller is null ? null : CurrentCaller;
         return Caller is null || caller is not null;

@@ -18,7 +18,7 @@ internal static class EtcdRejections
         result switch
         {
             Result.Rejected rejected => Of(rejected.Problem),
-            Result.RespondedElsewhere => call.LeaderStatus!,
+            Result.AlreadyResponded => call.LeaderStatus!,
             Result.NotLeader => EtcdStatus.NotLeader,
             _ => throw new InvariantException($"no status for {result}"),
         };

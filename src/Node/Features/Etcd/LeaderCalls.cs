@@ -44,12 +44,12 @@ internal static class LeaderCalls
 
         // A Result can't carry etcd's reply, so that is left in localReply. The return value only steers LeaderPath:
         // - Null means that this node no longer leads, so the call must be forwarded.
-        // - RespondedElsewhere means that the call is done, and that code outside LeaderPath sends the response.
+        // - AlreadyResponded means that the call is done, and that code outside LeaderPath sends the response.
         async ValueTask<Result?> TryHandleLocallyAsync(RequestContext request, CancellationToken cancellation)
         {
             var reply = await handleLocally();
             localReply = ReferenceEquals(reply.Status, ForwardToLeader) ? default(Reply?) : reply;
-            return localReply is null ? null : new Result.RespondedElsewhere();
+            return localReply is null ? null : new Result.AlreadyResponded();
         }
     }
 

@@ -55,7 +55,7 @@ internal sealed partial class Forwarder
             // This node sets Wait and ForwardedBy itself. A response header that the client has echoed is dropped.
             if (
                 RequestOptionNames.Headers.TryGetValue(name, out var option)
-                && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers)
+                && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.EchoedResponseHeader)
             )
             {
                 request.Headers.TryAddWithoutValidation(name, (IEnumerable<string?>)values);

@@ -21,7 +21,7 @@ internal static class TableDispatch
     /// <summary>Builds a handler that chooses by the table in the path.</summary>
     /// <param name="leader">The handler for tables with a leader, and for tables that this node does not know.</param>
     /// <param name="leaderless">The handler for tables without a leader.</param>
-    public static Handler Table(Handler leader, LeaderlessHandler leaderless)
+    public static Handler ByKindOfTable(Handler leader, LeaderlessHandler leaderless)
     {
         Handler local = call => DispatchInThisClusterAsync(call, leader, leaderless);
         return call =>
@@ -39,7 +39,7 @@ internal static class TableDispatch
     /// <summary>
     /// Rejects options that are only valid for a table without a leader; null if the request has none.
     /// </summary>
-    public static Problem? Reject(Call call) =>
+    public static Problem? RejectLeaderlessOptions(Call call) =>
         FirstLeaderlessOption(call) is { } option
             ? Problem.Malformed(
                 option,
@@ -108,7 +108,7 @@ internal static class TableDispatch
     {
         if (!HasValidTableName(call, out var name))
         {
-            await call.RejectAsync(Reject(call)!);
+            await call.RejectAsync(RejectLeaderlessOptions(call)!);
             return;
         }
 
@@ -128,7 +128,7 @@ internal static class TableDispatch
         }
         else
         {
-            await call.RejectAsync(Reject(call)!);
+            await call.RejectAsync(RejectLeaderlessOptions(call)!);
         }
     }
 

@@ -53,7 +53,7 @@ internal sealed class ServedContext(IFeatureCollection features)
     /// Whether the request needs a reservation before it may run: its connection has more requests than reserved slots,
     /// or the port is crowded and the connection counts against no caller's share yet.
     /// </summary>
-    public bool LacksSlot => _connection is { LacksSlots: true } or { LacksOwner: true };
+    public bool LacksSlot => _connection is { LacksRequestMemory: true } or { LacksOwner: true };
 
     /// <summary>Starts a request.</summary>
     public void Begin(IFeatureCollection request)

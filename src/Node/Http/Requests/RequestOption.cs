@@ -40,7 +40,7 @@ internal enum RequestOption
     FromSite,
 
     /// <summary>A response header that a client has copied into its request. It is ignored.</summary>
-    OfAnswers,
+    EchoedResponseHeader,
 }
 
 /// <summary>The names of the request's options, as headers and as parameters.</summary>
@@ -67,23 +67,23 @@ internal static class RequestOptionNames
         [HeaderNames.Site] = RequestOption.Site,
         [HeaderNames.ForwardedBy] = RequestOption.ForwardedBy,
         [HeaderNames.FromSite] = RequestOption.FromSite,
-        [HeaderNames.Caller] = RequestOption.OfAnswers,
-        [HeaderNames.Conflicts] = RequestOption.OfAnswers,
-        [HeaderNames.Context] = RequestOption.OfAnswers,
-        [HeaderNames.Tombstone] = RequestOption.OfAnswers,
-        [HeaderNames.Copies] = RequestOption.OfAnswers,
-        [HeaderNames.StandIns] = RequestOption.OfAnswers,
-        [HeaderNames.Leader] = RequestOption.OfAnswers,
-        [HeaderNames.Next] = RequestOption.OfAnswers,
-        [HeaderNames.Node] = RequestOption.OfAnswers,
-        [HeaderNames.Replayed] = RequestOption.OfAnswers,
-        [HeaderNames.Revision] = RequestOption.OfAnswers,
-        [HeaderNames.Role] = RequestOption.OfAnswers,
-        [HeaderNames.Staleness] = RequestOption.OfAnswers,
-        [HeaderNames.Term] = RequestOption.OfAnswers,
-        [HeaderNames.Lease] = RequestOption.OfAnswers,
-        [HeaderNames.Ttl] = RequestOption.OfAnswers,
-        [HeaderNames.Version] = RequestOption.OfAnswers,
+        [HeaderNames.Caller] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Conflicts] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Context] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Tombstone] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Copies] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.StandIns] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Leader] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Next] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Node] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Replayed] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Revision] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Role] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Staleness] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Term] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Lease] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Ttl] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Version] = RequestOption.EchoedResponseHeader,
     }.ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The headers that a client may send, as the API spells them.</summary>

@@ -96,7 +96,7 @@ internal sealed class RequestOptions : CallerOptions
         // for a list, whose parts are joined.
         return option switch
         {
-            RequestOption.OfAnswers => null,
+            RequestOption.EchoedResponseHeader => null,
             RequestOption.IfMatch or RequestOption.IfNoneMatch or RequestOption.Fence => Set(
                 option,
                 name,

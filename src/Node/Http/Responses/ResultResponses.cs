@@ -33,7 +33,7 @@ internal static class ResultResponses
                 written.Existed
             ),
             Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
-            Result.RespondedElsewhere => ValueTask.CompletedTask,
+            Result.AlreadyResponded => ValueTask.CompletedTask,
             Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
             Result.Rejected rejected => call.RejectAsync(rejected.Problem),
             Result.Accepted accepted => WriteResponseAsync(call, accepted),
@@ -150,7 +150,7 @@ internal static class ResultResponses
         call.Response.Headers.Location = $"/v1/tables/{created.Table}/rows/{created.Key}";
         return call.EndJsonAsync(
             $"{{\"revision\":{created.Revision},\"version\":{created.Version},"
-                + $"\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}"
+                + $"\"key\":\"{created.Key}\"{RowResponses.LeaseJsonMember(created.Lease)}}}"
         );
     }
 

@@ -14,9 +14,9 @@ namespace RaftCluster.Node.Http;
 internal static class CompactHistory
 {
     private const string RevisionMember = HistoryCompaction.RevisionMember;
-    private const string Raise = HistoryCompaction.Raise;
-    private const string Age = HistoryCompaction.Age;
-    private const string Force = HistoryCompaction.Force;
+    private const string Raise = HistoryCompaction.RaiseMember;
+    private const string Age = HistoryCompaction.AgeMember;
+    private const string Force = HistoryCompaction.ForceMember;
 
     /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)

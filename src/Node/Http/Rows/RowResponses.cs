@@ -24,7 +24,7 @@ internal static class RowResponses
         _ = Utf8.TryWrite(
             body,
             CultureInfo.InvariantCulture,
-            $"{{\"revision\":{revision},\"version\":{version}{Lease(lease)}}}",
+            $"{{\"revision\":{revision},\"version\":{version}{LeaseJsonMember(lease)}}}",
             out var length
         );
         call.Response.ContentType = "application/json";
@@ -32,7 +32,7 @@ internal static class RowResponses
     }
 
     /// <summary>The JSON member that names a lease; empty for none.</summary>
-    public static string Lease(long lease) =>
+    public static string LeaseJsonMember(long lease) =>
         lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $",\"lease\":{lease}");
 
     /// <summary>Responds that a row was removed.</summary>

@@ -148,13 +148,13 @@ internal static class HomeRequest
     /// </summary>
     private static Problem? RejectUntranslatableLease(Call call, HomeRoute route)
     {
-        if (route.Site is not { } remoteHome || !call.Query.Has("lease"))
+        if (route.RemoteHome is not { } remoteHome || !call.Query.Has("lease"))
         {
             return null;
         }
 
         var canBeTranslated = HttpMethods.IsPut(call.Method) && EarlyRejection.LeaseNamed(call) != 0;
-        return canBeTranslated ? null : HomeWrite.ForeignLease(remoteHome);
+        return canBeTranslated ? null : HomeWrite.ForeignLeaseError(remoteHome);
     }
 
     /// <summary>

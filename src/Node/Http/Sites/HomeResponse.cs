@@ -49,7 +49,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
             Conflicts = response.Headers.TryGetValues(HeaderNames.Conflicts, out var conflicts)
                 ? conflicts.First()
                 : null,
-            Tag = tag ?? 0,
+            RowRevision = tag ?? 0,
             Lease = response.Headers.TryGetValues(HeaderNames.Lease, out var lease)
                 ? Numbers.Read(lease.First(), min: 1, max: long.MaxValue) ?? 0
                 : 0,
@@ -97,7 +97,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     /// Adds the id of the row's newest version, from a response to a read with <c>?conflicts=true</c>.
     /// </summary>
     public HomeReply WithVersionId() =>
-        Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
+        Outcome == HomeOutcome.Done ? this with { VersionId = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
 
     private static HomeOutcome Classify(HttpStatusCode status, string? mediaType, byte[] body) =>
         status switch

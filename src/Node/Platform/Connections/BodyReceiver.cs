@@ -48,7 +48,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
     /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
-        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsDuplicates = budgets.Plan.Heap < LargeHeap;
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => ChargesCopies = budgets.Plan.Heap < LargeHeap;
 
     /// <summary>How long a client may send nothing in the middle of a body.</summary>
     public TimeSpan MaxStall => maxStall;
@@ -57,7 +57,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// Whether a long JSON body also reserves memory for the row and the log entry that are built from it. A large heap
     /// has enough spare memory for those.
     /// </summary>
-    public bool CountsDuplicates { get; init; }
+    public bool ChargesCopies { get; init; }
 
     /// <summary>
     /// The maximum that one request is charged: 3/8 of the budget, so that it fits in its owner's share, which is half.
@@ -94,7 +94,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     {
         var tokens = json.Length <= Block ? 0L : EstimateTokens(json);
         // One copy for the row, and one for the log entry.
-        var copies = CountsDuplicates && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
+        var copies = ChargesCopies && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
         // The body itself is reserved already, and counts toward the maximum.
         var bytes = Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length);
         return TryReserveExtra(http, owner, bytes);

@@ -66,7 +66,7 @@ internal sealed class TrackedConnection(
     public bool IsClosing { get; set; }
 
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
-    public bool LacksSlots => ShortRequests > _requestMemory.Count;
+    public bool LacksRequestMemory => ShortRequests > _requestMemory.Count;
 
     /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
     public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// The caller adds changes to the open chunk, and ends that where it may, such as between two transactions. It applies
-/// the ended chunks with <see cref="ApplyFullAsync"/>, and finally the open one with <see cref="ApplyRestAsync"/>. If a
+/// the ended chunks with <see cref="ApplyEndedAsync"/>, and finally the open one with <see cref="ApplyLastAsync"/>. If a
 /// huge transaction makes the open chunk too long for memory, <see cref="FreeMemoryAsync"/> stages its start: writes it
 /// to the store, where it has no effect until the end arrives.
 /// <para>
@@ -42,7 +42,7 @@ internal sealed class ChangeChunks(long maxBytes)
     private StagedChunks _staged;
 
     /// <summary>The open chunk: the changes after the ended chunks, except for those that are staged.</summary>
-    public ReadOnlyMemory<byte> Rest => _openChunk.WrittenMemory;
+    public ReadOnlyMemory<byte> OpenChunk => _openChunk.WrittenMemory;
 
     /// <summary>The bytes of changes that are buffered in memory.</summary>
     public long Bytes => _openChunk.WrittenCount + _endedChunks.Sum(static chunk => (long)chunk.Changes.Length);
@@ -96,7 +96,7 @@ internal sealed class ChangeChunks(long maxBytes)
     /// position does not advance, so after a failure it applies these changes again, which has no effect.
     /// </summary>
     /// <returns>The site's row with its new revision.</returns>
-    public async Task<SiteRow> ApplyFullAsync(
+    public async Task<SiteRow> ApplyEndedAsync(
         LocalSite local,
         SiteRow site,
         IEnumerable<Table> tables,
@@ -128,14 +128,14 @@ internal sealed class ChangeChunks(long maxBytes)
         CancellationToken stop
     )
     {
-        site = await ApplyFullAsync(local, site, tables, stop);
+        site = await ApplyEndedAsync(local, site, tables, stop);
 
         // StageAsync writes pieces of one log entry each, and returns the last piece unstaged.
         var stagedBefore = _staged with
         {
             Weight = _openChunkWeight,
         };
-        (site, _staged, var unstaged) = await local.StageAsync(site, stagedBefore, Rest, stop);
+        (site, _staged, var unstaged) = await local.StageAsync(site, stagedBefore, OpenChunk, stop);
 
         // Keep only the bytes that were not staged. They are a slice of the buffer, so they are copied before it is
         // reset.
@@ -151,10 +151,10 @@ internal sealed class ChangeChunks(long maxBytes)
 
     /// <summary>
     /// Applies the last chunk together with the site's row, which has the link's new position. Call it after
-    /// <see cref="ApplyFullAsync"/>.
+    /// <see cref="ApplyEndedAsync"/>.
     /// </summary>
-    public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
-        local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, Rest, tables, stop);
+    public Task ApplyLastAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
+        local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, OpenChunk, tables, stop);
 
     /// <summary>
     /// The length of the local row that a record replaces. It is 0 for a table that is smaller than one chunk, which

@@ -40,7 +40,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
     /// up with all others.
     /// </summary>
-    public async Task UpdateAsync(CancellationToken stop)
+    public async Task UnblockAndTakeOverAsync(CancellationToken stop)
     {
         foreach (var table in FindTablesWithHomes(local))
         {

@@ -36,7 +36,7 @@ internal static partial class IncomingChanges
     /// <param name="rows">A read view.</param>
     /// <exception cref="LinkException">It can't be a row of that table, or its time is too far ahead.</exception>
     /// <exception cref="JsonException">Its value is no JSON.</exception>
-    public static SharedRecord Check(in SiteChange change, Table table, long now, IRowReader rows)
+    public static SharedRecord ParseAndValidate(in SiteChange change, Table table, long now, IRowReader rows)
     {
         var record = Parse(change.Record, ReadWithContent);
         if (!IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
@@ -50,12 +50,12 @@ internal static partial class IncomingChanges
     }
 
     /// <summary>
-    /// Like <see cref="Check"/>, for a change in a table copy. A copy has only rows and lost versions of its one table:
+    /// Like <see cref="ParseAndValidate"/>, for a change in a table copy. A copy has only rows and lost versions of its one table:
     /// the other kinds describe what a transaction in the change log did.
     /// </summary>
-    public static SharedRecord CheckCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
+    public static SharedRecord ParseAndValidateCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
-            ? Check(change, table, now, rows)
+            ? ParseAndValidate(change, table, now, rows)
             : throw new LinkException(
                 LinkReason.Malformed,
                 $"it sends rows of {change.Table} in the copy of {table.Name}"

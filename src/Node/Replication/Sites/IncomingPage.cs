@@ -114,7 +114,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         }
 
         // This throws if the change is invalid.
-        var record = IncomingChanges.Check(change, table, now, rows);
+        var record = IncomingChanges.ParseAndValidate(change, table, now, rows);
         MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
 
         // With more than two sites, the change may have arrived over another link already. With two, it can't have, so

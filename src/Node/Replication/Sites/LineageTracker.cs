@@ -55,11 +55,11 @@ internal sealed class LineageTracker(LocalSite local)
         using var rows = local.Store.Read();
 
         // A lineage is built from its stored text and the table's current sharing, the default for a missing table.
-        var localLineage = TableLineage.Of(
+        var localLineage = TableLineage.OfSharing(
             TableLineage.Read(rows, advertised.Name).Text,
             localDefinition?.Sharing ?? default
         );
-        var remoteLineage = TableLineage.Of(advertised.Lineage, remoteDefinition.Sharing);
+        var remoteLineage = TableLineage.OfSharing(advertised.Lineage, remoteDefinition.Sharing);
 
         // Which of the other site's sharings this site has copied; 0 for none. The record of a copy has the bases of
         // the local sharing (Here) and of the remote one (There). A copy into an earlier local sharing does not count.
@@ -105,8 +105,8 @@ internal sealed class LineageTracker(LocalSite local)
         }
 
         var row = ReadLineageRow(name);
-        var localLineage = TableLineage.Of(row.Text, table.Local.Definition.Sharing);
-        var remoteLineage = TableLineage.Of(advertised.Lineage, table.RemoteDefinition.Sharing);
+        var localLineage = TableLineage.OfSharing(row.Text, table.Local.Definition.Sharing);
+        var remoteLineage = TableLineage.OfSharing(advertised.Lineage, table.RemoteDefinition.Sharing);
 
         // Check again, because the link to a third site may have changed the lineage since Check read it. The reason
         // Starting makes the link retry without reporting a fault, and Check then decides with the record of the copy.
@@ -115,7 +115,7 @@ internal sealed class LineageTracker(LocalSite local)
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
 
-        var merged = localLineage.With(remoteLineage);
+        var merged = localLineage.MergedWith(remoteLineage);
         var isTableOwner = table.Local.Definition.Sites[0] == self;
         if (isTableOwner && localLineage.ShowsReturningSite(merged))
         {
@@ -126,7 +126,7 @@ internal sealed class LineageTracker(LocalSite local)
         if (hasLineageChanged)
         {
             // The write fails if the lineage's row or the table has changed since they were read.
-            _ = await local.ProposeAsync(merged.ToReplace(table.Local.Requirement!.Value, row.Revision), stop);
+            _ = await local.ProposeAsync(merged.ToConditionalWrite(table.Local.Requirement!.Value, row.Revision), stop);
         }
 
         _lastRecorded[name] = (table.Local.Revision, advertised);

@@ -124,7 +124,7 @@ internal sealed partial record LocalSite(
     {
         using var rows = Store.Read();
         var format = rules > RulesWithDeadlines ? FormatOfRulesWithLeases : FormatOfRulesWithDeadlines;
-        return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToReplace(rows), format, stop);
+        return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToConditionalWrite(rows), format, stop);
     }
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)

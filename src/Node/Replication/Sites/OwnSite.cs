@@ -72,7 +72,7 @@ internal sealed record OwnSite(
     /// <summary>
     /// Returns a transaction that writes its row, unless that was written since the read view was taken.
     /// </summary>
-    public Transaction ToReplace(IRowReader rows)
+    public Transaction ToConditionalWrite(IRowReader rows)
     {
         // A condition sees the revision 0 for a missing row.
         var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;

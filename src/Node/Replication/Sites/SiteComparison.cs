@@ -170,7 +170,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             // The buffer only serves to encode this one change.
             var buffer = new ChangeChunks(MaxBytes);
             buffer.Add(forgotten);
-            _ = await local.ApplyAsync(site, changes: buffer.Rest, tables: [table], stop);
+            _ = await local.ApplyAsync(site, changes: buffer.OpenChunk, tables: [table], stop);
         }
 
         _ = _comparedTables.Add(table.Name);
@@ -189,7 +189,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             Format = site.Format,
         };
         // The page is null if the table is no longer shared with that site.
-        if (builder.Copy(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
+        if (builder.ReadTablePage(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
         {
             return null;
         }
@@ -207,7 +207,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
         // Only chunks that have ended are applied, so end the last one.
         repairs.EndChunk();
-        site = await repairs.ApplyFullAsync(local, site, [table], stop);
+        site = await repairs.ApplyEndedAsync(local, site, [table], stop);
 
         using var rows = local.Store.Read();
         var stillDifferent = differences.Count(record =>
@@ -241,7 +241,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
                 continue;
             }
 
-            var record = IncomingChanges.CheckCopied(change, table, local.Now, rows);
+            var record = IncomingChanges.ParseAndValidateCopied(change, table, local.Now, rows);
             rowCount++;
             if (!IncomingChanges.IsNew(rows, table, change.Kind, record))
             {

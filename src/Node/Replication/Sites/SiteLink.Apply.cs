@@ -102,7 +102,7 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
-        site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.WrittenTables, stop);
+        site = await incoming.Chunks.ApplyEndedAsync(local, site, incoming.WrittenTables, stop);
         var advanced = site with
         {
             Position = head.Next - 1,
@@ -113,7 +113,7 @@ internal sealed partial class SiteLink
         };
         if (incoming.WrittenTables.Count > 0)
         {
-            await incoming.Chunks.ApplyRestAsync(local, advanced, incoming.WrittenTables, stop);
+            await incoming.Chunks.ApplyLastAsync(local, advanced, incoming.WrittenTables, stop);
         }
         else
         {

@@ -26,7 +26,7 @@ internal sealed partial class SiteLink
     private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // 1. This site was rolled back: the other has confirmed a transaction that no longer exists here.
-        if (await _localRollback.RecoverAsync(self, head, stop))
+        if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
         {
             LogSetBack(log, name);
             return true;

@@ -44,7 +44,7 @@ internal sealed partial class SitePageBuilder
     /// <param name="after">The bookmark of the previous page; empty for the first.</param>
     /// <param name="withLost">False to end before the lost versions, which a comparison ignores.</param>
     /// <returns>Null when the table is not shared with the site.</returns>
-    public SitePage? Copy(string name, long revision, byte[] after, bool withLost = true)
+    public SitePage? ReadTablePage(string name, long revision, byte[] after, bool withLost = true)
     {
         if (!_tables.TryGetValue(name, out var table))
         {

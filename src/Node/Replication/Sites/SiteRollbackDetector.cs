@@ -33,7 +33,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>Whether it was rolled back.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
-    public async ValueTask<bool> RecoverAsync(OwnSite self, PageHead head, CancellationToken stop)
+    public async ValueTask<bool> TakeNewIdIfRolledBackAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
         // Most pages repeat the confirmation of the one before, which need not be checked again.
         var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.Mark);
@@ -85,7 +85,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         };
 
         // The transaction writes the site's row, unless that has changed since it was read.
-        return OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored).ToReplace(rows);
+        return OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored).ToConditionalWrite(rows);
     }
 
     /// <summary>Whether the other site knows of a transaction of this site that is missing here.</summary>

@@ -76,7 +76,7 @@ internal sealed partial class SiteService
 
         // Generate the new id, and store it unless the row has changed meanwhile.
         var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self));
-        var identityUpdate = identity.ToReplace(rows);
+        var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
         // suspends its links to all other sites, until an operator resumes them.
@@ -99,7 +99,7 @@ internal sealed partial class SiteService
         }
 
         var configured = WithFormat(self);
-        return configured == self ? null : configured.ToReplace(rows);
+        return configured == self ? null : configured.ToConditionalWrite(rows);
     }
 
     /// <summary>

@@ -107,7 +107,7 @@ internal sealed partial class SiteService
 
         // After a restore or a rollback, this site blocks writes to the rows whose home it is, because other sites may
         // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
-        await _homes.UpdateAsync(leadershipEnded);
+        await _homes.UnblockAndTakeOverAsync(leadershipEnded);
         await _origin.ReleaseAsync(CaughtUpHeadOf, leadershipEnded);
         Warnings.LogNew();
     }

@@ -113,7 +113,7 @@ internal sealed class SpareOrigin(LocalSite local)
             }
 
             // The transaction writes the row, unless it has changed since it was read.
-            release = (self with { Origin = null }).ToReplace(rows);
+            release = (self with { Origin = null }).ToConditionalWrite(rows);
         }
 
         await local.WriteOriginAsync(release, stop);
@@ -140,7 +140,7 @@ internal sealed class SpareOrigin(LocalSite local)
             spare = self.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
         } while (spare == self.Origin);
         Invariant.Holds(spare != self.Id && spare >> 32 == self.Id >> 32, "a spare origin is another one of this site");
-        return (self with { Origin = spare }).ToReplace(rows);
+        return (self with { Origin = spare }).ToConditionalWrite(rows);
     }
 
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>

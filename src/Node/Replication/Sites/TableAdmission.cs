@@ -144,7 +144,7 @@ internal sealed class TableAdmission(LocalSite local)
     {
         var offered = pair.RemoteLineage;
         var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(thirdTable.Definition)).Sharing;
-        var third = TableLineage.Of(thirdTable.Lineage, sharing);
+        var third = TableLineage.OfSharing(thirdTable.Lineage, sharing);
         if (third.IsSameTable(offered))
         {
             return false;

@@ -93,7 +93,7 @@ internal sealed record TableLineage(
     /// the result is a new lineage, which has that sharing's <c>Merged</c> in its <c>Left</c>.
     /// </summary>
     /// <exception cref="JsonException">The text is no such row.</exception>
-    public static TableLineage Of(string? text, TableSharing sharing)
+    public static TableLineage OfSharing(string? text, TableSharing sharing)
     {
         var stored = text is null ? null : JsonSerializer.Deserialize(text, SiteJson.Default.TableLineage);
         if (stored?.Base == sharing.Base)
@@ -158,7 +158,7 @@ internal sealed record TableLineage(
     }
 
     /// <summary>The lineage after merging with the other's table.</summary>
-    public TableLineage With(TableLineage other) =>
+    public TableLineage MergedWith(TableLineage other) =>
         this with
         {
             Merged = [.. Sharings().Union(other.Sharings()).Take(MaxOrigins)],
@@ -173,7 +173,7 @@ internal sealed record TableLineage(
     /// </summary>
     /// <param name="table">The table's name, with the revision of its definition as it was read.</param>
     /// <param name="revision">The revision of the lineage's row as it was read; 0 if there was none.</param>
-    public Transaction ToReplace(TableRequirement table, long revision)
+    public Transaction ToConditionalWrite(TableRequirement table, long revision)
     {
         var key = Encoding.UTF8.GetBytes(table.Table);
         return new Transaction(

@@ -133,11 +133,11 @@ internal sealed class TableTransfer(
         await ApplyEndedChunksAsync();
         _forgottenTombstones.ForEach(_buffered.Add);
         _forgottenTombstones.Clear();
-        await _buffered.ApplyRestAsync(local, WithCopyCompleted(site), localTables, stop);
+        await _buffered.ApplyLastAsync(local, WithCopyCompleted(site), localTables, stop);
 
         // Applies the chunks that have ended; the one that is still being filled stays. Each entry also rewrites the
         // site's row, on the condition that it is unchanged, so the next one needs the row with its new revision.
-        async Task ApplyEndedChunksAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
+        async Task ApplyEndedChunksAsync() => site = await _buffered.ApplyEndedAsync(local, site, localTables, stop);
     }
 
     /// <summary>Keeps the vector of forgotten tombstones from a table's first page, if it adds anything here.</summary>
@@ -184,7 +184,7 @@ internal sealed class TableTransfer(
         var now = local.Now;
         foreach (var change in IncomingChanges.ParseList(page.Changes))
         {
-            var record = IncomingChanges.CheckCopied(change, table.Local, now, rows);
+            var record = IncomingChanges.ParseAndValidateCopied(change, table.Local, now, rows);
             if (_wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, change.Kind, record))
             {
                 _buffered.Add(rows, change, record);

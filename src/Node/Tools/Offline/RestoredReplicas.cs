@@ -71,7 +71,7 @@ internal static class RestoredReplicas
         // records, or if it existed at the backup's revision and so was merely empty.
         bool IsInLastBackup(Table table) =>
             last.Header.Leaderless.IsDefault
-                ? lastCounts.ContainsKey(table.Created) || (reachesEnd && last.Header.HasReplicas)
+                ? lastCounts.ContainsKey(table.Created) || (reachesEnd && last.Header.HasLeaderlessRows)
                 : last.Header.Leaderless.Contains(table.Created);
 
         bool IsOnlyInEarlierBackup(Table table) =>

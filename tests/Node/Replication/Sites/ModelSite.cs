@@ -121,7 +121,7 @@ internal sealed class ModelSite : IDisposable
             Format = format,
             SendsDeltas = sendsDeltas,
         };
-        return from is { } first ? changes.ReadLog(first) : changes.Copy(Shared, Revision, [])!;
+        return from is { } first ? changes.ReadLog(first) : changes.ReadTablePage(Shared, Revision, [])!;
     }
 
     /// <summary>Asks another site for its changes, or for a copy, unless an answer is on its way.</summary>
@@ -166,7 +166,7 @@ internal sealed class ModelSite : IDisposable
             parts.Add(new SiteChange(SiteChangeKind.Forgotten, Shared, forgotten));
         }
 
-        Do(new Operation.MergeChanges(page.Head.Site.Id, parts.Rest));
+        Do(new Operation.MergeChanges(page.Head.Site.Id, parts.OpenChunk));
         _links[other.Number] = new Link(page.Head.Site.Id, page.Head.Next - 1, Settled: copies ? null : page.Head);
     }
 
@@ -199,7 +199,7 @@ internal sealed class ModelSite : IDisposable
             }
         }
 
-        Do(new Operation.MergeChanges(0, parts.Rest));
+        Do(new Operation.MergeChanges(0, parts.OpenChunk));
     }
 
     /// <summary>Sites that lack any of its changes must copy the table from now on.</summary>

@@ -113,7 +113,7 @@ public sealed class SiteInputTests
         await using var node = await TestNode.LeaderAsync();
         using var rows = node.Store.Read();
         var table = new RaftCluster.Node.Core.Tables.Table("t", TableDefinition.Free, 1, 1, 1);
-        SharedRecord Check(SiteChange change) => IncomingChanges.Check(change, table, now: 0, rows);
+        SharedRecord Check(SiteChange change) => IncomingChanges.ParseAndValidate(change, table, now: 0, rows);
         Assert.Single(Check(Tell("1", "{}", 60_000_000)).Versions.Versions);
         Assert.Equal(LinkReason.Clock, Assert.Throws<LinkException>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
         Assert.Throws<LinkException>(() => Check(Tell("", "{}")));

@@ -12,7 +12,7 @@ public sealed class TableLineageTests
     [Fact]
     public void Row_has_the_documented_form()
     {
-        var later = Begin(Eu + 2, Begin(Eu + 1).With(Begin(Us + 1))).With(Begin(Us + 2));
+        var later = Begin(Eu + 2, Begin(Eu + 1).MergedWith(Begin(Us + 1))).MergedWith(Begin(Us + 2));
         Assert.Equal(
             """{"base":"0000000100000002","edition":1,"merged":["0000000100000002","0000000200000002"],"left":"""
                 + """[{"base":"0000000100000001","edition":1},{"base":"0000000200000001","edition":1}]}""",
@@ -26,7 +26,7 @@ public sealed class TableLineageTests
     [InlineData(3, Eu + 1, true)]
     public void Site_has_left_until_it_is_taken_out_and_let_in(long edition, ulong follows, bool hasLeft)
     {
-        var later = Begin(Eu + 2, Begin(Eu + 1).With(Begin(Us + 1)));
+        var later = Begin(Eu + 2, Begin(Eu + 1).MergedWith(Begin(Us + 1)));
         Assert.Equal(hasLeft, later.HasLeft(Begin(Us + 1) with { Edition = edition }, follows));
     }
 
@@ -35,13 +35,13 @@ public sealed class TableLineageTests
     {
         var members = Enumerable.Range(1, 5000).Select(static at => Us + (ulong)at);
         var endless = Begin(Us + 1) with { Merged = [.. members] };
-        var mine = Begin(Eu + 1).With(endless);
+        var mine = Begin(Eu + 1).MergedWith(endless);
 
         Assert.Equal(1000, mine.Merged.Length);
         Assert.True(mine.IsSameTable(endless));
-        Assert.Equal(mine.ToText(), mine.With(endless).ToText());
+        Assert.Equal(mine.ToText(), mine.MergedWith(endless).ToText());
     }
 
     private static TableLineage Begin(ulong origin, TableLineage? earlier = null) =>
-        TableLineage.Of(earlier?.ToText(), new TableSharing(1, 0, origin));
+        TableLineage.OfSharing(earlier?.ToText(), new TableSharing(1, 0, origin));
 }

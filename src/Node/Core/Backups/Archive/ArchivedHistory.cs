@@ -174,7 +174,7 @@ internal sealed class ArchivedHistory
     public ArchivedHistory OrderedByLogAt(ArchivedFile backup, Func<ArchivedFile, BackupHeader?> readHeader)
     {
         var tied = _files.FindAll(file => !file.IsSegment && file.Revision == backup.Revision);
-        if (tied.Count == 1 || readHeader(backup) is not { HasReplicas: true })
+        if (tied.Count == 1 || readHeader(backup) is not { HasLeaderlessRows: true })
         {
             return this;
         }

@@ -37,7 +37,7 @@ internal sealed class EditIntake(
     public void ReceiveEdit(Editor editor, EditorMessage.Edit edit)
     {
         // The first response has the offline edits. A later one is the complete state, if the room has requested it.
-        var isCompleteState = edit.IsResponse && editor is { HasResponded: true, IsStateRequested: true };
+        var isCompleteState = edit.IsResponse && editor is { HasSentOfflineEdits: true, IsStateRequested: true };
         var message = new PendingMessage(editor, edit.Update, IsFold: isCompleteState)
         {
             IsCopy = FillsEmptyDocumentFromCopy(editor, edit),
@@ -82,8 +82,8 @@ internal sealed class EditIntake(
     /// <summary>Handles offline edits, or a complete state, that were too long to be read.</summary>
     public void ReceiveTooLongResponse(Editor editor)
     {
-        var isStateForRoutineFold = editor is { HasResponded: true, IsStateRequested: true, OverflowReason: null };
-        var isOfflineEdits = editor is { MayWrite: true, HasResponded: false };
+        var isStateForRoutineFold = editor is { HasSentOfflineEdits: true, IsStateRequested: true, OverflowReason: null };
+        var isOfflineEdits = editor is { MayWrite: true, HasSentOfflineEdits: false };
         if (isStateForRoutineFold)
         {
             // Skip the fold. The document is too large for it, which is no fault of the editor, and no edit is lost.
@@ -113,7 +113,7 @@ internal sealed class EditIntake(
 #endif
         // The check is echoed once everything before it is stored. That includes the offline edits, so it waits for the
         // editor's first response.
-        if (editor.HasResponded)
+        if (editor.HasSentOfflineEdits)
         {
             queue.Add(new PendingMessage(editor, Update: null, saveCheck));
         }
@@ -134,7 +134,7 @@ internal sealed class EditIntake(
     private bool FillsEmptyDocumentFromCopy(Editor editor, EditorMessage.Edit edit)
     {
         var outline = edit.Update.Outline;
-        return rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !presence.AreOf(editor, outline.Items));
+        return rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !presence.AreAllFromClientsOf(editor, outline.Items));
     }
 
     private void ReceiveCompleteState(PendingMessage state)
@@ -167,9 +167,9 @@ internal sealed class EditIntake(
         queue.Add(message);
 
         // The editor's offline edits are queued now, so the save checks that waited for them can follow.
-        if (isResponse && !editor.HasResponded)
+        if (isResponse && !editor.HasSentOfflineEdits)
         {
-            editor.HasResponded = true;
+            editor.HasSentOfflineEdits = true;
             editor
                 .TakeDeferredSaveChecks()
                 .ForEach(saveCheck => queue.Add(new PendingMessage(editor, Update: null, saveCheck)));

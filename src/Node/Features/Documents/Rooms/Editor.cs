@@ -90,7 +90,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// Whether the editor has responded to the room's first sync step 1, the request for what the room lacks, and so
     /// has sent its offline edits.
     /// </summary>
-    public bool HasResponded { get; set; }
+    public bool HasSentOfflineEdits { get; set; }
 
     /// <summary>
     /// Whether the editor has sent its first message, which is sync step 1: its request for what it lacks. No newer

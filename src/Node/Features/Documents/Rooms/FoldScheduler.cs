@@ -145,7 +145,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
 
     // Only a writer that has finished its first sync is asked.
     private static bool MayBeAsked(Editor editor) =>
-        editor is { HasResponded: true, IsStateRequested: false, IsUnfitToFold: false, IsClosed: false };
+        editor is { HasSentOfflineEdits: true, IsStateRequested: false, IsUnfitToFold: false, IsClosed: false };
 
     /// <summary>Lets the next request be sent at once. A repair keeps its delay.</summary>
     private void StopWaitingForState()

@@ -89,7 +89,7 @@ internal sealed class Presence
     }
 
     /// <summary>Whether all these clocks belong to clients whose presence this editor reports.</summary>
-    public bool AreOf(Editor editor, ClockSet clocks) =>
+    public bool AreAllFromClientsOf(Editor editor, ClockSet clocks) =>
         Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
 
     /// <summary>Forgets the clients that left long ago.</summary>

@@ -179,7 +179,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// </summary>
     private static EtcdStatus? CheckToken(EtcdCall call, Claim claim)
     {
-        if (!call.TryRefreshCaller(out var currentCaller))
+        if (!call.TryFindCurrentCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }

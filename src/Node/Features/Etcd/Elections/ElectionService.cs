@@ -208,7 +208,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> SendAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
     {
-        if (!call.TryRefreshCaller(out var currentCaller))
+        if (!call.TryFindCurrentCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }

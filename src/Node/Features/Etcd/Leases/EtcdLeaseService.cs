@@ -197,7 +197,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     public ValueTask<Reply> RenewAsync(EtcdCall call, LeaseKeepAliveRequest request)
     {
         // A stream lasts long, so each renewal checks the token again. The caller is null if no token was needed.
-        if (!call.TryRefreshCaller(out var caller))
+        if (!call.TryFindCurrentCaller(out var caller))
         {
             return new(EtcdStatus.InvalidToken);
         }
@@ -340,7 +340,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     {
         // Only a caller with limits needs the rows of the lease checked. A lagging node may not have them yet, so it
         // catches up first.
-        var error = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        var error = call.Caller is { HasScopesOrRoles: true } ? await reads.ConfirmAsync(call) : null;
         return error
             ?? EtcdRejections.OfAny(
                 use == LeaseUse.End ? RequestAccess.CheckLeaseEnd(call, id) : RequestAccess.CheckLeaseUse(call, use, id)

@@ -32,7 +32,7 @@ internal sealed class KeyValueService(
     {
         // A caller that is limited to some rows may not use every lease. A lagging node can't tell whose lease it is,
         // so it catches up (ConfirmAsync) before the access check.
-        var needsCatchUp = request.Lease != 0 && call.Caller is { HasLimits: true };
+        var needsCatchUp = request.Lease != 0 && call.Caller is { HasScopesOrRoles: true };
         var error = TransactionCheck.Check(request, api.Options);
         if (error is null && needsCatchUp)
         {

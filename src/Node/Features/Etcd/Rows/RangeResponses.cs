@@ -161,7 +161,7 @@ internal static class RangeResponses
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="rows">
-    /// The rows. They are in the requested order if <see cref="IsByKey"/> holds, and otherwise in ascending key order.
+    /// The rows. They are in the requested order if <see cref="IsUnfilteredByKey"/> holds, and otherwise in ascending key order.
     /// </param>
     /// <param name="count">The number of rows in the range; null if <paramref name="rows"/> has all of them.</param>
     public static RangeResponse Of(RangeRequest request, IReadOnlyList<Row> rows, long? count)
@@ -172,7 +172,7 @@ internal static class RangeResponses
             return response;
         }
 
-        var matching = IsByKey(request) ? rows : Sort(request, rows.Where(row => MatchesFilters(request, row)));
+        var matching = IsUnfilteredByKey(request) ? rows : Sort(request, rows.Where(row => MatchesFilters(request, row)));
         foreach (var row in matching)
         {
             if (request.Limit > 0 && response.Kvs.Count == request.Limit)
@@ -190,7 +190,7 @@ internal static class RangeResponses
     /// <summary>
     /// Whether the request sorts by key and has no filter, so that only the returned rows need to be read.
     /// </summary>
-    public static bool IsByKey(RangeRequest request) =>
+    public static bool IsUnfilteredByKey(RangeRequest request) =>
         (request.SortTarget == RangeRequest.Types.SortTarget.Key)
         && request is { MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 };
 

@@ -110,7 +110,7 @@ internal sealed class TransactionPlan
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
         // Read one row beyond the limit, to learn whether there are more. A request with a filter, or another order
         // than by key, needs all rows, and is limited afterwards. The limit 0 means none.
-        var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
+        var isLimited = RangeResponses.IsUnfilteredByKey(range) && range.Limit > 0;
         _operations.Add(
             new Operation.Range(
                 TableNames.KeyValue,
@@ -120,7 +120,7 @@ internal sealed class TransactionPlan
                 // Sorting by value needs the values, even if only keys are returned.
                 KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
                 CountOnly: range.CountOnly,
-                Descending: RangeResponses.IsByKey(range) && RangeResponses.IsDescending(range)
+                Descending: RangeResponses.IsUnfilteredByKey(range) && RangeResponses.IsDescending(range)
             )
         );
         if (isLimited && !range.CountOnly)

@@ -69,7 +69,7 @@ internal sealed class TransactionService(
 
         // A caller that is limited to some rows may use only some leases. A lagging node can't tell whose lease it is,
         // so catch up before the access check.
-        var syncError = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        var syncError = usesLeases && call.Caller is { HasScopesOrRoles: true } ? await reads.ConfirmAsync(call) : null;
         if ((syncError ?? KeyAccess.Check(call, request)) is { } denied)
         {
             return denied;

@@ -155,7 +155,7 @@ internal sealed partial class WatchStream(
         }
 
         call.RecordAccessCheck();
-        if (!call.TryRefreshCaller(out var currentCaller))
+        if (!call.TryFindCurrentCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }

@@ -125,7 +125,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         // log.
         static bool MustStay(PendingEvent pending) =>
             pending.IsClaimed
-            || pending.IsExpired
+            || pending.IsHistoryExpiring
             || pending.IsOutOfAttempts
             || pending.Metadata!.Op == EventMetadata.Snapshot;
     }

@@ -89,7 +89,7 @@ internal sealed partial class Ledger
 
             var cause = pending.Why ?? (pending == head ? "an attempt failed" : "it waited behind a failing event");
             pending.Why = Shorten($"the hold ran out: {cause}");
-            pending.IsExpired = true;
+            pending.IsHistoryExpiring = true;
             QueueDeadLetter(pending);
             // Save the event's state with the progress, because reading it again from history would lose that.
             Window.IncludeInProgress(pending);
@@ -103,7 +103,7 @@ internal sealed partial class Ledger
 
     // Its letter is queued already: because its history is about to expire, or because its last attempt has failed.
     private bool IsBecomingDeadLetter(PendingEvent pending) =>
-        pending.IsExpired || (pending.IsOutOfAttempts && !_definition.StopsOnFailure);
+        pending.IsHistoryExpiring || (pending.IsOutOfAttempts && !_definition.StopsOnFailure);
 
     /// <summary>
     /// Delays an event after a rate limit. That is not the event's failure, so no attempt counts.

@@ -79,7 +79,7 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     public int Deferrals { get; set; }
 
     /// <summary>Whether it waits to be written as a dead letter, because its history is about to be dropped.</summary>
-    public bool IsExpired { get; set; }
+    public bool IsHistoryExpiring { get; set; }
 
     public bool IsFinished { get; set; }
 

@@ -68,7 +68,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     }
 
     /// <summary>A member's last response; null if its last poll failed or is stale.</summary>
-    public DiskReply? Of(string node)
+    public DiskReply? LastReplyOf(string node)
     {
         lock (_gate)
         {
@@ -79,7 +79,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     }
 
     /// <summary>Whether the disk's member has responded recently, and still has that disk.</summary>
-    public bool IsResponding(Disk disk) => Of(disk.Node)?.Id == disk.Id;
+    public bool IsResponding(Disk disk) => LastReplyOf(disk.Node)?.Id == disk.Id;
 
     /// <summary>The time since a member last responded; zero if it has not been polled.</summary>
     public TimeSpan SilenceOf(string node)
@@ -121,7 +121,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// Returns a copy of the placement settings with what the members have reported, and writes nothing. A reported
     /// zone or weight is only the initial value, so it never replaces one that an operator has set since.
     /// </summary>
-    public PlacementSettings Update(PlacementSettings settings)
+    public PlacementSettings WithReports(PlacementSettings settings)
     {
         var all = services.Gossip.Members;
         // Drop the settings of former members.
@@ -134,7 +134,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         var storesIsFull = AllMembersKnowFullFlag();
         foreach (var node in all)
         {
-            if (Of(node) is { } reported)
+            if (LastReplyOf(node) is { } reported)
             {
                 settings = settings.With(node, Combine(node, settings.Of(node), reported, storesIsFull));
             }
@@ -177,7 +177,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         ];
 
     private bool AcceptsPartitions(Disk disk) =>
-        Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !MoveLimits.IsFull(disk);
+        LastReplyOf(disk.Node) is { IsLow: false } && IsResponding(disk) && !MoveLimits.IsFull(disk);
 
     /// <summary>
     /// Whether absent members must stay in the settings. A recovery starts a new epoch with only one member. The others

@@ -42,7 +42,7 @@ internal sealed class LeavingGate(
         }
 
         // The other members, with the disks and weights that they have last reported.
-        var settings = disks.Update(services.Layouts.Settings);
+        var settings = disks.WithReports(services.Layouts.Settings);
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
         {

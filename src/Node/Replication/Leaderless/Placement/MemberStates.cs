@@ -21,7 +21,7 @@ internal sealed class MemberStates
             member => member.Disk,
             member => new DiskState(
                 monitor.IsResponding(member.Disk),
-                IsLow: monitor.Of(member.Disk.Node)?.IsLow == true,
+                IsLow: monitor.LastReplyOf(member.Disk.Node)?.IsLow == true,
                 IsSilent: monitor.SilenceOf(member.Disk.Node) > _silenceTimeout,
                 monitor.MoveLimits.Of(member.Disk)
             )

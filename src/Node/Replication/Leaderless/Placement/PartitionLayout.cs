@@ -24,7 +24,7 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     public bool IsMoving => !Next.IsEmpty;
 
     /// <summary>The owners, followed by the new ones among the next owners.</summary>
-    public IEnumerable<Disk> All => Owners.Union(Next);
+    public IEnumerable<Disk> AllDisks => Owners.Union(Next);
 
     /// <summary>
     /// The disks that must fetch the partition for its move: usually only the new owners. If the move lowers the number
@@ -85,7 +85,7 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     /// </remarks>
     public ReplicaSet ToReplicaSet(Disk localDisk)
     {
-        ImmutableArray<Disk> all = [.. All];
+        ImmutableArray<Disk> all = [.. AllDisks];
         var nextMask = Next.Aggregate(0ul, (set, disk) => set | (1ul << all.IndexOf(disk)));
         return new ReplicaSet(
             Version,

@@ -118,7 +118,7 @@ internal sealed partial class PartitionMover(
     private async Task<bool> RecordDisksAsync(CancellationToken stop)
     {
         await PollMembersAsync(stop).ConfigureAwait(false);
-        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
+        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.WithReports, stop).ConfigureAwait(false);
 
         // A null proposal means that the log already has these disks.
         return proposal is null or Proposal.Done;

@@ -27,7 +27,7 @@ internal sealed partial class Placement
 
         // Find the disks in the table's layout that still respond.
         var layoutDisks =
-            services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
+            services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.AllDisks).Distinct() ?? [];
         var respondingDisks = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
 
         // Any member may take over a lost partition, even one that the layout does not name.
@@ -84,7 +84,7 @@ internal sealed partial class Placement
     private async Task<List<Candidate>> FindRespondingMembersAsync(CancellationToken stop)
     {
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
-        var members = disks.Candidates(disks.Update(Settings));
+        var members = disks.Candidates(disks.WithReports(Settings));
         return members.FindAll(member => disks.IsResponding(member.Disk));
     }
 
@@ -100,7 +100,7 @@ internal sealed partial class Placement
     {
         var nodes = current
             .Partitions.Where(layout => HasLostMajority(layout, respondingDisks))
-            .SelectMany(layout => layout.All)
+            .SelectMany(layout => layout.AllDisks)
             .Except(respondingDisks)
             .Select(disk => disk.Node)
             .Distinct();

@@ -30,7 +30,7 @@ internal sealed partial class Placement
     /// <returns>Null when some partition could not reach a majority, because too few members have responded.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
-        var members = disks.Candidates(disks.Update(Settings));
+        var members = disks.Candidates(disks.WithReports(Settings));
         var noOwners = Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions);
         var plan = new Planner(members, n, table).Plan(noOwners);
         if (Array.Exists(plan, owners => owners.Length < n))

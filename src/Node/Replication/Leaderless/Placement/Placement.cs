@@ -35,7 +35,7 @@ internal sealed partial class Placement(
     {
         get
         {
-            var reported = disks.Update(services.Layouts.Settings);
+            var reported = disks.WithReports(services.Layouts.Settings);
             return disks.Candidates(reported).Count(member => member.Weight > 0);
         }
     }

@@ -58,7 +58,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
     /// </summary>
     public byte[] Encode()
     {
-        var disks = Partitions.SelectMany(layout => layout.All).Distinct().ToList();
+        var disks = Partitions.SelectMany(layout => layout.AllDisks).Distinct().ToList();
         var numbers = disks.Index().ToDictionary(one => one.Item, one => one.Index);
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);

@@ -109,7 +109,7 @@ internal sealed partial class LeaderlessRows
             return new RowOutcome.WrongContext();
         }
 
-        return IsBehindContext(row, write.ClientRead) ? new RowOutcome.BehindContext() : null;
+        return IsBehindContext(row, write.MergedRowContext) ? new RowOutcome.BehindContext() : null;
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ internal sealed partial class LeaderlessRows
 
         // readRecord is readRow in encoded form. The quorum's record normally is that already. But for a row with
         // merged columns, the caller also reads the other replicas if the client has seen writes that the quorum lacks.
-        var mayHaveReadAllReplicas = write.ClientRead is not null && readRow.Merged is not null;
+        var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
         return stamped;

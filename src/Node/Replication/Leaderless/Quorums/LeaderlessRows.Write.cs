@@ -59,7 +59,7 @@ internal sealed partial class LeaderlessRows
         var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var isDamaged = decoded is null;
         var row = decoded ?? RowVersions.None;
-        if (IsBehindContext(row, write.ClientRead) && records.HasEnoughResponses)
+        if (IsBehindContext(row, write.MergedRowContext) && records.HasEnoughResponses)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
@@ -120,7 +120,7 @@ internal sealed partial class LeaderlessRows
 
         // A row with merged columns has a richer context, of which the version vector (Seen) is one part.
         var clientRead = ReadContext.Read(context, storageKey);
-        return write with { ClientRead = clientRead, ReplacedVersions = clientRead?.Seen };
+        return write with { MergedRowContext = clientRead, ReplacedVersions = clientRead?.Seen };
     }
 
     /// <summary>Creates the memory reservation for the row's records, and for what the write adds to them.</summary>

@@ -59,7 +59,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     /// Whether the write has no context, and its read phase has reached a majority, and so found the current row. Such
     /// a put replaces the row: two clients that both put 9 over 5 leave 9, where adding differences would give 13.
     /// </summary>
-    private bool IsPlainOverwrite => write.HasMajority && write.ClientRead is null;
+    private bool IsPlainOverwrite => write.HasMajority && write.MergedRowContext is null;
 
     /// <summary>
     /// A head with an unknown creation time, one write, and no expiry. Only the older format needs it: there a delete
@@ -74,7 +74,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     private StampedWrite Delete(MergedRow row)
     {
         var headOfSurvivor = NeutralHead.Encode();
-        var remaining = row.Remove(stamp, write.ClientRead?.Seen, headOfSurvivor, write.Request.MayUseBranches);
+        var remaining = row.Remove(stamp, write.MergedRowContext?.Seen, headOfSurvivor, write.Request.MayUseBranches);
 
         // A merged row counts as one version. OtherVersions tells the client that it has survived the delete.
         return Encode(remaining, new RowVersion(stamp, IsDelete: true, Content: default)) with
@@ -92,7 +92,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         var edit = new MergedEdit(row, stamp, write.Table.Forms) { AssignsSums = AssignsSums };
         if (requested.Value is { } value)
         {
-            edit.Put(value, write.ClientRead);
+            edit.Put(value, write.MergedRowContext);
         }
         else if (!row.Exists)
         {
@@ -186,7 +186,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     /// <summary>Whether the row differs from what the context shows; false without a context.</summary>
     private bool HasChangedSinceClientRead(MergedRow row)
     {
-        if (write.ClientRead is not { } read)
+        if (write.MergedRowContext is not { } read)
         {
             return false;
         }
@@ -224,7 +224,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
 
         // A put finds its changes by comparing its value with the context. That fails if the table's columns have
         // changed since, or if the row has changed and was too large for the context to list its values.
-        var isContextStale = write.ClientRead is { } context && !context.IsUsableFor(row, write.Table.Forms);
+        var isContextStale = write.MergedRowContext is { } context && !context.IsUsableFor(row, write.Table.Forms);
         return isContextStale ? new RowOutcome.StaleContext() : null;
     }
 

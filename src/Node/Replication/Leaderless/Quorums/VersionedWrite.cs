@@ -46,7 +46,7 @@ internal readonly record struct VersionedWrite(
     public VersionVector? ReplacedVersions { get; init; }
 
     /// <summary>What the client has read of a row with merged columns; null without a context.</summary>
-    public ReadContext? ClientRead { get; init; }
+    public ReadContext? MergedRowContext { get; init; }
 
     /// <summary>The time at which its read phase started, in microseconds since 1970.</summary>
     public long StartedAt { get; init; }
