@@ -15,8 +15,9 @@ namespace RaftCluster.Node.Consensus;
 /// <param name="limit">How far the clocks of two nodes may differ.</param>
 /// <remarks>
 /// All private numbers are in ticks. An offset is a time of day minus the monotonic clock, so it stays constant while a
-/// clock runs normally, and changes by an hour when that clock is set an hour ahead. Timers, timestamps and the time
-/// zone come unchanged from the local provider.
+/// clock runs normally, and changes by an hour when that clock is set an hour ahead. Each read of the time chooses the
+/// offset anew (ChooseOffset), from this machine's wall clock and the samples of other nodes' clocks (Observe). Timers,
+/// timestamps and the time zone come unchanged from the local provider.
 /// </remarks>
 public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {
@@ -40,7 +41,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private readonly Lock _gate = new();
 
     // The last sample of each other node's wall clock, by the node's name.
-    private readonly Dictionary<string, Sample> _others = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Sample> _peerSamples = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
 
     // Cluster time is the monotonic time plus this offset. The fields below only serve to choose it and report changes.
@@ -117,7 +118,10 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             offset = _offset = ChooseOffset(wall, now);
             _offsetChosenAt = Math.Max(_offsetChosenAt, now);
             hasAdvanced = offset - _lowestOffset > TimeSpan.TicksPerSecond;
-            _lowestOffset = hasAdvanced ? offset : _lowestOffset;
+            if (hasAdvanced)
+            {
+                _lowestOffset = offset;
+            }
         }
 
         if (hasAdvanced)
@@ -140,12 +144,12 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         var requested = Math.Min(now, ToTicks(local, requestedAt));
         lock (_gate)
         {
-            if (!_others.ContainsKey(node))
+            if (!_peerSamples.ContainsKey(node))
             {
                 RemoveOldSamples(now);
             }
 
-            var sample = _others[node] = ToSample(clock);
+            var sample = _peerSamples[node] = ToSample(clock);
             if (confirmed is { } time)
             {
                 _reportedConfirmed = ToSample(time);
@@ -154,7 +158,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             if (!_isConfirmed)
             {
                 // Count the wall clocks that agree with cluster time: the other nodes', and this machine's.
-                var agreeingClocks = OthersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0);
+                var agreeingClocks = CountPeersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0);
                 _isConfirmed = agreeingClocks >= 2;
             }
 
@@ -174,10 +178,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         var wall = WallOffset(local, out var now);
         lock (_gate)
         {
-            return OthersNear(wall, now);
+            return CountPeersNear(wall, now);
         }
     }
 
+    /// <summary>Reads the offset of this machine's wall clock, and the monotonic time of that reading.</summary>
     private static long WallOffset(TimeProvider local, out long now)
     {
         now = MonotonicTicks(local);
@@ -193,15 +198,17 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// <summary>Forgets nodes that are gone, so that members with ever new names don't fill the table.</summary>
     private void RemoveOldSamples(long now)
     {
-        foreach (var node in _others.Where(other => !other.Value.IsRecent(now)).Select(other => other.Key).ToList())
+        foreach (
+            var node in _peerSamples.Where(other => !other.Value.IsRecent(now)).Select(other => other.Key).ToList()
+        )
         {
-            _ = _others.Remove(node);
+            _ = _peerSamples.Remove(node);
         }
     }
 
     /// <summary>How many other nodes have a recent sample that is within the limit of an offset.</summary>
-    private int OthersNear(long offset, long now) =>
-        _others.Values.Count(sample => sample.IsRecent(now) && Distance(sample.Offset, offset) <= _limit);
+    private int CountPeersNear(long offset, long now) =>
+        _peerSamples.Values.Count(sample => sample.IsRecent(now) && Distance(sample.Offset, offset) <= _limit);
 
     /// <summary>
     /// Chooses the offset of cluster time. <c>wall</c> is the offset of the local wall clock, and <c>now</c> the
@@ -211,31 +218,48 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     {
         // The target is the local wall clock, or the median of all nodes if the local clock is far from it.
         var median = MedianOffset(wall, now);
-        var target =
-            median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit)
-                ? medianOffset
-                : wall;
+        var target = wall;
+        if (median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit))
+        {
+            target = medianOffset;
+        }
 
-        // A small difference is corrected at once if that moves toward the median: the other nodes then show that
-        // cluster time is off, and the step is within the limit by which clocks may differ anyway. Otherwise only this
-        // machine's clock asks for the change. That is followed gradually, so that cluster time does not step back.
-        if (Distance(target, _offset) <= _limit)
+        var isSmallDifference = Distance(target, _offset) <= _limit;
+        if (isSmallDifference)
         {
             _pendingJump = null;
-            return median is { } middle && Distance(target, middle) < Distance(_offset, middle)
-                ? target
-                : _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
+            return CorrectSmallDifference(target, median, now);
         }
 
         // A large difference is followed at once in two cases. Cluster time was never confirmed, and now other nodes
         // have reported theirs. Or the machine was suspended, so the time has really passed.
-        if ((median is not null && !_isConfirmed) || HasSlept(target, now))
+        var wasWrongFromStart = median is not null && !_isConfirmed;
+        if (wasWrongFromStart || IsExplainedBySuspension(target, now))
         {
             return target;
         }
 
-        // Any other jump is followed only after it has lasted for JumpHoldTime. A jump to another time restarts the
-        // wait.
+        return FollowJumpIfItLasts(target, now);
+    }
+
+    /// <summary>The next offset, when the target is within the limit by which clocks may differ anyway.</summary>
+    private long CorrectSmallDifference(long target, long? median, long now)
+    {
+        // The other nodes show that cluster time is off, so correct it at once.
+        var movesTowardMedian = median is { } middle && Distance(target, middle) < Distance(_offset, middle);
+        if (movesTowardMedian)
+        {
+            return target;
+        }
+
+        // Only this machine's clock asks for the change. Follow it gradually, so that cluster time does not step back.
+        return _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
+    }
+
+    /// <summary>Keeps the current offset until the jump to the target has lasted for the hold time.</summary>
+    private long FollowJumpIfItLasts(long target, long now)
+    {
+        // A jump to another time restarts the wait.
         if (_pendingJump is not { } jump || Distance(target, jump.Offset) > _limit)
         {
             _pendingJump = jump = (target, now);
@@ -248,7 +272,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// Whether the apparent jump is a standstill of this machine's monotonic clock, as shown by the operating system or
     /// by the history.
     /// </summary>
-    private bool HasSlept(long target, long now)
+    private bool IsExplainedBySuspension(long target, long now)
     {
         // The log shows that the other nodes ran while this one stood still. For example, cluster time is 12:00, the
         // newest entry is from 12:59, and the target is 13:00.
@@ -280,9 +304,9 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     {
         // One element for each other node, and one for this one. The bound protects the stack: with samples of more
         // nodes than a cluster can have members, the span is empty and there is no median.
-        Span<long> readings = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
+        Span<long> readings = stackalloc long[_peerSamples.Count <= 64 ? _peerSamples.Count + 1 : 0];
         var count = 0;
-        foreach (var sample in _others.Values)
+        foreach (var sample in _peerSamples.Values)
         {
             if (sample.IsRecent(now) && count < readings.Length - 1)
             {

@@ -85,19 +85,18 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
             _ = Nice(Niceness);
         }
 
-        for (long? lastRunEndedAt = null; _woken.WaitOne() && !_isDisposed; lastRunEndedAt = Stopwatch.GetTimestamp())
+        long? lastRunEndedAt = null;
+        while (_woken.WaitOne() && !_isDisposed)
         {
             // Right after a run, pause to collect more wakes. A stop request during the pause ends the thread.
-            if (
-                lastRunEndedAt is { } last
-                && Stopwatch.GetElapsedTime(last) < _coalescingDelay
-                && _stopRequested.WaitOne(_coalescingDelay)
-            )
+            var hasJustRun = lastRunEndedAt is { } last && Stopwatch.GetElapsedTime(last) < _coalescingDelay;
+            if (hasJustRun && _stopRequested.WaitOne(_coalescingDelay))
             {
                 break;
             }
 
             run();
+            lastRunEndedAt = Stopwatch.GetTimestamp();
         }
 
         lock (_starting)

@@ -9,12 +9,16 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Brings a node back after it has lost its log or its vote, in two stages. In the first, its responses do not count,
-/// because it may have promised a later leader to reject the current one. That stage ends when a majority without this
-/// node confirms a leader. In the second, the node neither votes nor campaigns until it has applied all that the leader
-/// had at some moment after the rebuild started. That includes every committed entry that the node once acknowledged.
-/// <para> A node whose folder was empty may be new, or may have lost its disk. As long as no node that it hears from
-/// has entries, it helps to bootstrap a cluster, and counts from its first vote on. </para>
+/// Brings a node back after it has lost its log or its vote. Such a node has forgotten its promises, so it must not act
+/// as a full member until it has passed two stages:
+/// <code>
+/// 1. TermUnknown   Its responses do not count, because it may have promised a later leader to reject the current
+///                  one. This ends when a majority without this node confirms a leader, whose term it then adopts.
+/// 2. CatchingUp    It neither votes nor campaigns until it has applied all that the leader had at that moment.
+///                  That includes every committed entry that it once acknowledged.
+/// </code>
+/// A node whose folder was empty may be new, or may have lost its disk. It passes the same stages, with one exception:
+/// as long as no node that it hears from has entries, it helps to bootstrap a cluster, and counts from its first vote.
 /// </summary>
 internal sealed partial class Rebuild(
     ICoreStorage storage,
@@ -144,7 +148,7 @@ internal sealed partial class Rebuild(
     private async Task RebuildAsync(CancellationToken token)
     {
         // Each failed attempt has already waited, so the loop needs no delay.
-        while (!await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
+        while (!await TryCatchUpAsync(token).ConfigureAwait(false)) { }
 
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
         storage.EndRebuild();
@@ -160,7 +164,7 @@ internal sealed partial class Rebuild(
     /// </summary>
     private async Task CatchUpAsNewNodeAsync(CancellationToken token)
     {
-        while (_isNew && !await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
+        while (_isNew && !await TryCatchUpAsync(token).ConfigureAwait(false)) { }
 
         if (_isNew)
         {
@@ -170,7 +174,7 @@ internal sealed partial class Rebuild(
     }
 
     /// <summary>Makes one attempt at both stages. Returns false, after a wait, if it must be repeated.</summary>
-    private async Task<bool> HasCaughtUpAsync(CancellationToken token)
+    private async Task<bool> TryCatchUpAsync(CancellationToken token)
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
         // Ask the leader for a read index, which it returns only after a majority has confirmed it. Then adopt its

@@ -230,7 +230,7 @@ internal sealed partial class Elector(
             // Step down on another thread, because the caller may be a heartbeat round of the leadership that must end.
             if (_timer is not null && _steppingDown.IsCompleted)
             {
-                _steppingDown = StartChange(() => raft.StepDownAsync(term));
+                _steppingDown = StartRoleChange(() => raft.StepDownAsync(term));
             }
         }
     }
@@ -287,7 +287,7 @@ internal sealed partial class Elector(
                     // all nodes have started.
                     case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(isNewCampaign: poll.Kind == PollKind.RollCall, view);
-                        _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
+                        _campaigning = StartRoleChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
                         break;
                     case Step.Count count:
                         // The election has ended, so pass its votes to the library.
@@ -301,10 +301,10 @@ internal sealed partial class Elector(
     }
 
     // Runs a change of this node's role on the thread pool, outside the lock.
-    private Task StartChange(Func<Task> change) =>
-        BackgroundTasks.WatchAsync("election", OnFailure.EndNode, Task.Run(() => ChangeAsync(change)));
+    private Task StartRoleChange(Func<Task> change) =>
+        BackgroundTasks.WatchAsync("election", OnFailure.EndNode, Task.Run(() => ChangeRoleAsync(change)));
 
-    private async Task ChangeAsync(Func<Task> change)
+    private async Task ChangeRoleAsync(Func<Task> change)
     {
         try
         {
@@ -330,14 +330,14 @@ internal sealed partial class Elector(
         var ballot = Ballot.Unreachable;
         try
         {
-            // Requests must not pile up for a voter that hangs, so a later poll replaces them. The callback tells
-            // a queued request whether its poll is still the current one.
-            if (
-                peers.Find(voter) is { } peer
-                && await peer.RequestVoteAsync(poll.Request, () => Locked(() => _currentPoll == poll), _stopping.Token)
-                    .ConfigureAwait(false)
-                    is { } reply
-            )
+            // Requests must not pile up for a voter that hangs, so a queued request is dropped if a later poll has
+            // replaced its own.
+            bool IsStillNeeded() => Locked(() => _currentPoll == poll);
+
+            var response = peers.Find(voter) is { } peer
+                ? await peer.RequestVoteAsync(poll.Request, IsStillNeeded, _stopping.Token).ConfigureAwait(false)
+                : null;
+            if (response is { } reply)
             {
                 // Real votes use the response codes of pre-votes too.
                 ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
@@ -356,7 +356,10 @@ internal sealed partial class Elector(
         lock (_gate)
         {
             poll.Add(voter, ballot);
-            _lastResponses = _currentPoll == poll ? poll.Responses : _lastResponses;
+            if (_currentPoll == poll)
+            {
+                _lastResponses = poll.Responses;
+            }
         }
 
         Evaluate();

@@ -25,10 +25,9 @@ internal sealed partial class FailureDetector(
     private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>Called when a node's replication connection has closed. Probes that node if it is the leader.</summary>
-    public void OnDisconnected(string other)
+    public void OnDisconnected(string node)
     {
-        // contact.Last is the leader that this node has last heard from.
-        if (contact.Last == other && peers.Find(other) is { Link: { } link } peer)
+        if (IsLastLeader(node) && peers.Find(node) is { Link: { } link } peer)
         {
             BackgroundTasks.Forget("failure detector", OnFailure.EndNode, ProbeAsync(peer.Member, link));
         }
@@ -44,7 +43,7 @@ internal sealed partial class FailureDetector(
             // After an election timeout, the ordinary timer detects the failure.
             using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
-            while (await IsInconclusiveAsync(leader, link, either.Token).ConfigureAwait(false))
+            while (await NeedsAnotherProbeAsync(leader, link, either.Token).ConfigureAwait(false))
             {
                 await Task.Delay(_probeInterval, time, either.Token).ConfigureAwait(false);
             }
@@ -56,25 +55,26 @@ internal sealed partial class FailureDetector(
     }
 
     // Probes the leader once. Returns true to probe again; false if it is alive, was replaced, or was reported as gone.
-    private async Task<bool> IsInconclusiveAsync(Member leader, IPeerLink link, CancellationToken token)
+    private async Task<bool> NeedsAnotherProbeAsync(Member leader, IPeerLink link, CancellationToken token)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(token);
         limit.CancelAfter(_probeTimeout);
         try
         {
-            // A node that responds without confirming its leadership may be exiting, or may have restarted.
-            return await link.ConfirmAsync(limit.Token).ConfigureAwait(false) is null && contact.Last == leader.Id;
+            // The probe requests a read index. A node that responds without one may be exiting, or may have restarted.
+            return await link.ConfirmAsync(limit.Token).ConfigureAwait(false) is null && IsLastLeader(leader.Id);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
             // A connection that was accepted at the last moment may hang.
-            return contact.Last == leader.Id;
+            return IsLastLeader(leader.Id);
         }
         catch (PeerUnavailableException lost)
         {
-            if (!lost.IsConnectionRefused || contact.Last != leader.Id)
+            // Any other error proves nothing, and a leader that was replaced meanwhile no longer matters.
+            if (!lost.IsConnectionRefused || !IsLastLeader(leader.Id))
             {
-                return contact.Last == leader.Id;
+                return IsLastLeader(leader.Id);
             }
 
             Log.Gone(logger, leader.Id, leader.Peer.ToString());
@@ -82,6 +82,9 @@ internal sealed partial class FailureDetector(
             return false;
         }
     }
+
+    // Whether the node is the leader that this node has last heard from.
+    private bool IsLastLeader(string node) => contact.Last == node;
 
     private static partial class Log
     {

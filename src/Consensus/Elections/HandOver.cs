@@ -56,7 +56,7 @@ internal sealed class HandOver(
 
             if (successor.IsRemote)
             {
-                return await ToAsync(successor, cancellation).ConfigureAwait(false);
+                return await TransferAsync(successor, cancellation).ConfigureAwait(false);
             }
 
             // The successor is this node, which already leads.
@@ -73,18 +73,17 @@ internal sealed class HandOver(
             var term = leaderTerm();
 
             // Unreachable voters come last, and are tried only so that the rejection lists them too.
-            foreach (
-                var successor in peers
-                    .Where(peer => peer.IsRemote)
-                    .OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1)
-            )
+            var longestLogFirst = peers
+                .Where(peer => peer.IsRemote)
+                .OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1);
+            foreach (var successor in longestLogFirst)
             {
                 if (!raft.LeadsWithCommit)
                 {
                     return new LeadershipResult.NotLeader();
                 }
 
-                var result = await ToAsync(successor, cancellation).ConfigureAwait(false);
+                var result = await TransferAsync(successor, cancellation).ConfigureAwait(false);
                 if (result is not LeadershipResult.Rejected rejected)
                 {
                     return result;
@@ -99,7 +98,7 @@ internal sealed class HandOver(
         }
     }
 
-    private async ValueTask<LeadershipResult> ToAsync(PeerMember successor, CancellationToken cancellation)
+    private async ValueTask<LeadershipResult> TransferAsync(PeerMember successor, CancellationToken cancellation)
     {
         var id = successor.Member.Id;
         var term = leaderTerm();
@@ -109,10 +108,15 @@ internal sealed class HandOver(
         }
 
         // While writes continue, wait until the successor has the log as it is now, so that the pause is short.
-        if (
-            !await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout * 2, cancellation)
-                .ConfigureAwait(false)
-        )
+        var isNearlyCaughtUp = await WaitForMatchAsync(
+                successor,
+                term,
+                log.LastIndex,
+                options.ElectionTimeout * 2,
+                cancellation
+            )
+            .ConfigureAwait(false);
+        if (!isNearlyCaughtUp)
         {
             return new LeadershipResult.Rejected(TooFarBehind(successor, term));
         }
@@ -144,19 +148,18 @@ internal sealed class HandOver(
             return new LeadershipResult.Rejected("writes that are under way are not committed in time");
         }
 
-        if (
-            !await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token)
-                .ConfigureAwait(false)
-        )
+        var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token)
+            .ConfigureAwait(false);
+        if (!hasWholeLog)
         {
             return new LeadershipResult.Rejected(TooFarBehind(successor, term));
         }
 
         try
         {
-            if (
-                await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } rejection
-            )
+            // Order the successor to campaign. It responds with a reason if it declines.
+            var rejection = await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false);
+            if (rejection is not null)
             {
                 return new LeadershipResult.Rejected($"{id} {rejection}");
             }

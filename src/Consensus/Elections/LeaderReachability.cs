@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// </summary>
 internal sealed partial class LeaderReachability(
     ConsensusOptions options,
-    KnownLeader known,
+    KnownLeader knownLeader,
     PeerTable peers,
     LeaderContact contact,
     LeadershipChanges changes,
@@ -43,7 +43,7 @@ internal sealed partial class LeaderReachability(
             // Probe four times as often after a failure, to confirm it or to notice the recovery soon.
             var pause = options.ElectionTimeout * (_failure is null ? 2 : 0.5);
             await SharedTimer.DelayAsync(pause, time, token).ConfigureAwait(false);
-            var leader = known.Leader;
+            var leader = knownLeader.Leader;
 
             // Only other nodes have a link (a connection), so this branch is for a follower.
             if (leader is not null && peers.Find(leader.Id)?.Link is { } link)
@@ -98,12 +98,9 @@ internal sealed partial class LeaderReachability(
             .Others.Where(peer => peer.CannotConnectToLeader && peer.LastContact < options.ElectionTimeout)
             .ToList();
 
-        // Keep leading if only an operator may move the leadership, if they are no majority, or soon after a hand-over.
-        if (
-            options.Failover == FailoverMode.Manual
-            || 2 * disconnected.Count <= peers.Voters.Length
-            || (_handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers)
-        )
+        var areMajority = 2 * disconnected.Count > peers.Voters.Length;
+        var mayMoveByItself = options.Failover != FailoverMode.Manual;
+        if (!mayMoveByItself || !areMajority || HasHandedOverRecently())
         {
             return;
         }
@@ -114,6 +111,9 @@ internal sealed partial class LeaderReachability(
         // Without a named successor, the member with the longest log takes over.
         await changes.HandOverAsync(to: null, token).ConfigureAwait(false);
     }
+
+    private bool HasHandedOverRecently() =>
+        _handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers;
 
     private sealed record Failure(string Leader, int Count, string Why);
 

@@ -13,15 +13,15 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// </summary>
 /// <remarks>
 /// In a hand-over, a working leader makes another node lead. In a failover, this node campaigns because there is no
-/// working leader. <c>known.Leader</c> is null while no leader is known, and also while this node is elected but has
-/// not committed an entry yet.
+/// working leader. The known leader is null while there is none, and also while this node is elected but has not
+/// committed an entry yet.
 /// </remarks>
 internal sealed partial class LeadershipChanges(
     ConsensusOptions options,
     PersistentLog persistent,
     PeerTable peers,
     RaftNode raft,
-    KnownLeader known,
+    KnownLeader knownLeader,
     ClusterReadIndex readIndex,
     Proposer proposer,
     HandOver handOver,
@@ -36,7 +36,7 @@ internal sealed partial class LeadershipChanges(
     private readonly CancellationTokenSource _disposing = new();
 
     // The hand-over that started when this node was last elected although it is drained.
-    private Task _leaving = Task.CompletedTask;
+    private Task _drainedHandOver = Task.CompletedTask;
 
     /// <summary>
     /// Hands the leadership over to the node <paramref name="to"/>, or if that is null to the one with the longest log.
@@ -44,7 +44,7 @@ internal sealed partial class LeadershipChanges(
     /// </summary>
     public async ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
     {
-        if (known.Leader?.Id != options.Self.Id)
+        if (knownLeader.Leader?.Id != options.Self.Id)
         {
             return new LeadershipResult.NotLeader();
         }
@@ -91,10 +91,10 @@ internal sealed partial class LeadershipChanges(
             {
                 // Wait until a leader is known, but at most about as long as one election takes.
                 elector.RequestCampaign(isRequested: true);
-                await known
+                await knownLeader
                     .Watch.WaitForChangeAsync(known: null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
                     .ConfigureAwait(false);
-                if (known.Leader is { } leader)
+                if (knownLeader.Leader is { } leader)
                 {
                     return leader.Id == options.Self.Id
                         ? new LeadershipResult.Done(leader)
@@ -144,7 +144,7 @@ internal sealed partial class LeadershipChanges(
                 return new LeadershipResult.Rejected($"no node can lead instead of {options.Self.Id}: {rejected.Why}");
             }
 
-            return new LeadershipResult.Done(known.Leader);
+            return new LeadershipResult.Done(knownLeader.Leader);
         }
     }
 
@@ -155,7 +155,7 @@ internal sealed partial class LeadershipChanges(
     {
         try
         {
-            await known.WaitForFirstCommitAsync(cancellation).ConfigureAwait(false);
+            await knownLeader.WaitForFirstCommitAsync(cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -163,7 +163,7 @@ internal sealed partial class LeadershipChanges(
         }
 
         // The proposer is paused during a hand-over.
-        return known.Leader?.Id == options.Self.Id && !proposer.IsPaused;
+        return knownLeader.Leader?.Id == options.Self.Id && !proposer.IsPaused;
     }
 
     /// <summary>Hands the leadership over before this node stops, if there is another voter.</summary>
@@ -199,10 +199,10 @@ internal sealed partial class LeadershipChanges(
     {
         if (elector.IsDrained)
         {
-            _leaving = BackgroundTasks.WatchAsync(
+            _drainedHandOver = BackgroundTasks.WatchAsync(
                 "drain",
                 OnFailure.EndNode,
-                HandOverWhileDrainedAsync(_leaving, _disposing.Token)
+                HandOverWhileDrainedAsync(_drainedHandOver, _disposing.Token)
             );
         }
     }
@@ -210,7 +210,7 @@ internal sealed partial class LeadershipChanges(
     public async ValueTask DisposeAsync()
     {
         await _disposing.CancelAsync().ConfigureAwait(false);
-        await _leaving.ConfigureAwait(false);
+        await _drainedHandOver.ConfigureAwait(false);
         _disposing.Dispose();
     }
 
@@ -227,12 +227,12 @@ internal sealed partial class LeadershipChanges(
         {
             while (elector.IsDrained && raft.IsLeading)
             {
-                await known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
+                await knownLeader.WaitForFirstCommitAsync(token).ConfigureAwait(false);
                 if (await HandOverAsync(to: null, token).ConfigureAwait(false) is not LeadershipResult.Done)
                 {
                     // Try again after an election timeout, or as soon as the leader changes.
-                    await known
-                        .Watch.WaitForChangeAsync(known.Leader, options.ElectionTimeout, token)
+                    await knownLeader
+                        .Watch.WaitForChangeAsync(knownLeader.Leader, options.ElectionTimeout, token)
                         .ConfigureAwait(false);
                 }
             }
@@ -246,7 +246,7 @@ internal sealed partial class LeadershipChanges(
     /// <summary>The leader, if it confirms its leadership within an election timeout; otherwise null.</summary>
     private async ValueTask<Member?> LiveLeaderAsync(CancellationToken cancellation)
     {
-        if (known.Leader is not { } leader)
+        if (knownLeader.Leader is not { } leader)
         {
             return null;
         }
@@ -255,7 +255,7 @@ internal sealed partial class LeadershipChanges(
         limit.CancelAfter(options.ElectionTimeout);
         return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null
             // The leader may have changed during the confirmation, so prefer the one that is known now.
-            ? known.Leader ?? leader
+            ? knownLeader.Leader ?? leader
             : null;
     }
 

@@ -45,31 +45,9 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             Slept = SystemUptime.Slept(machineTime),
         };
 
-        // The core, with real connections. The identity is what this node sends when it connects: its lineage (which
-        // history it has), and its testimony (what it has seen of the other node, which reveals a rolled-back folder).
+        // The core, with real connections.
         var clocks = new PeerClocks(time, options.MaximumClockSkew, logger);
-        var identity = new PeerIdentity(
-            options.ClusterId,
-            options.Self.Id,
-            options.Protocols,
-            options.StateVersion,
-            () => configurations.Newest(log).Index,
-            (index, message) => Core!.Configurations.OnRemovalReported(index, message)
-        )
-        {
-            Lineage = () => LineageOf(options, storage),
-            Testify = other => new Testimony(MarkOf(rows.Applied), Core!.Peers.Find(other)?.Watermark.Mark ?? default),
-            // Called with the other node's testimony, that is, with what it has seen of this node.
-            Testified = (other, lineage, testimony) =>
-                Core!.RollbackDetector.Receive(
-                    other,
-                    testimony,
-                    sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
-                ),
-            LacksWritesOf = other => storage.FirstWrite.LacksWritesOf(other, rows.Applied),
-            // Called before a snapshot is installed, so that this node adopts the lineage of its sender.
-            Inherit = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
-        };
+        var identity = CreateIdentity(options, storage);
         var core = Core = new RaftCore(
             options,
             storage,
@@ -101,7 +79,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             FirstWrite = storage.FirstWrite.Record,
         };
 
-        // Both indexes are known to be committed, even if the rows have lost their entries in a crash.
+        // Tell Raft two indexes that were committed before this start, so that no leader replaces their entries.
         raft.FirstWrite = storage.FirstWrite.Index;
         raft.CommittedBeforeStart = storage.CommittedBeforeStart;
 
@@ -109,17 +87,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
-        if (options.DiskSpace is { } diskSpace)
-        {
-            var diskSpaceNow = options.DiskSpaceNow ?? diskSpace;
-            // If the disk is monitored, the leader admits only the proposals for which a majority has space.
-            core.Proposer.Admission = new DiskAdmission(
-                options.Self.Id,
-                rows,
-                refresh => refresh ? diskSpaceNow() : diskSpace(),
-                core.Peers.DiskSpaceOfMajority
-            );
-        }
+        AdmitByDiskSpace(options, storage, core);
 
         // Snapshots.
         var snapshotRate = SnapshotRate = TokenBucket.PerSecond(
@@ -134,30 +102,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             machineTime,
             (folder, why) => Log.CopyLeft(logger, folder, why)
         );
-        var install = new SnapshotInstall(
-            storage.Folders,
-            rows,
-            log,
-            progress,
-            revisions,
-            applying,
-            configurations,
-            raft,
-            stopOnStoreFailure,
-            logger
-        );
-        var receiver = _receiver = new SnapshotReceiver(
-            storage.Folders,
-            () => votes.Term,
-            install.Has,
-            install.RunAsync,
-            stop,
-            options.Measures,
-            logger
-        )
-        {
-            DiskSpace = options.DiskSpaceNow ?? options.DiskSpace,
-        };
+        var receiver = _receiver = CreateSnapshotReceiver(options, storage, stop, logger);
         _compactor = new LogCompactor(
             rows,
             log,
@@ -266,12 +211,92 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         await _receiver.DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>If the disk is monitored, a leader admits only the proposals that fit on a majority.</summary>
+    private static void AdmitByDiskSpace(ConsensusOptions options, NodeStorage storage, RaftCore core)
+    {
+        if (options.DiskSpace is { } diskSpace)
+        {
+            var diskSpaceNow = options.DiskSpaceNow ?? diskSpace;
+            core.Proposer.Admission = new DiskAdmission(
+                options.Self.Id,
+                storage.Rows,
+                refresh => refresh ? diskSpaceNow() : diskSpace(),
+                core.Peers.DiskSpaceOfMajority
+            );
+        }
+    }
+
+    /// <summary>
+    /// Creates what this node tells others in a handshake, and the handlers for what they tell it. The lineage says
+    /// which history a node has. A testimony says how far its sender has seen the receiver's log reach, which reveals a
+    /// folder that was rolled back. The callbacks run only after the start, when <see cref="Core"/> exists.
+    /// </summary>
+    private PeerIdentity CreateIdentity(ConsensusOptions options, NodeStorage storage) =>
+        new(
+            options.ClusterId,
+            options.Self.Id,
+            options.Protocols,
+            options.StateVersion,
+            Configuration: () => storage.Newest.Index,
+            Removed: (index, message) => Core.Configurations.OnRemovalReported(index, message)
+        )
+        {
+            Lineage = () => LineageOf(options, storage),
+            Testify = peer => new Testimony(
+                Committed: MarkOf(storage.Rows.Applied),
+                Seen: Core.Peers.Find(peer)?.Watermark.Mark ?? default
+            ),
+            Testified = (peer, lineage, testimony) =>
+                Core.RollbackDetector.Receive(
+                    peer,
+                    testimony,
+                    sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
+                ),
+            LacksWritesOf = lineage => storage.FirstWrite.LacksWritesOf(lineage, storage.Rows.Applied),
+            // Called before a snapshot is installed, so that this node adopts the lineage of its sender.
+            Inherit = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
+        };
+
+    /// <summary>Creates the part that receives a leader's snapshot, and the part that installs it.</summary>
+    private SnapshotReceiver CreateSnapshotReceiver(
+        ConsensusOptions options,
+        NodeStorage storage,
+        Action<int, string> stop,
+        ILogger logger
+    )
+    {
+        var install = new SnapshotInstall(
+            storage.Folders,
+            storage.Rows,
+            storage.Log,
+            Core.Progress,
+            Revisions,
+            _applying,
+            storage.Configurations,
+            Core.Raft,
+            StopOnStoreFailure,
+            logger
+        );
+        return new SnapshotReceiver(
+            storage.Folders,
+            () => storage.Votes.Term,
+            install.Has,
+            install.RunAsync,
+            stop,
+            options.Measures,
+            logger
+        )
+        {
+            DiskSpace = options.DiskSpaceNow ?? options.DiskSpace,
+        };
+    }
+
     private static LogMark MarkOf(AppliedPosition applied) => new(applied.Term, applied.Index);
 
     private static Lineage LineageOf(ConsensusOptions options, NodeStorage storage)
     {
-        // While the state version is still the first one, a new cluster may yet draw the random number that its history
-        // id depends on. Until the id is final, the lineage has 0 in its place.
+        // The history id depends on a random number, which a new cluster draws when it first raises its state version.
+        // Before that raise the id may still change, so the lineage has 0, for unknown.
         var committed = storage.Committed.Configuration;
         var isFinal = committed.StateVersion > ConsensusOptions.FirstVersion;
         return storage.FirstWrite.LineageAt(storage.Rows.Applied) with

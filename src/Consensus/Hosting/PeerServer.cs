@@ -35,10 +35,10 @@ internal sealed partial class PeerServer(
     private const int MaxRejected = 1000;
 
     // The connection that is served, by the caller's name and the channel.
-    private readonly ConcurrentDictionary<(string, PeerChannel), ConnectionContext> _newest = new();
+    private readonly ConcurrentDictionary<(string, PeerChannel), ConnectionContext> _servedConnections = new();
 
     // The reason that was logged last, by the name of a rejected caller.
-    private readonly ConcurrentDictionary<string, string> _rejected = new();
+    private readonly ConcurrentDictionary<string, string> _loggedRejections = new();
 #if CHAOS
     // These mutants disable the log's check against old requests, so this check is disabled too.
     private readonly bool _servesOldConnections =
@@ -54,7 +54,7 @@ internal sealed partial class PeerServer(
     public void Close()
     {
         _handler = null;
-        foreach (var connection in _newest.Values)
+        foreach (var connection in _servedConnections.Values)
         {
             connection.Abort();
         }
@@ -79,98 +79,24 @@ internal sealed partial class PeerServer(
         }
     }
 
-    // Performs the handshake, and then responds to one frame after another.
+    // Performs the handshake (the caller's hello, this node's welcome), and then responds to one frame after another.
     private async Task ServeFramesAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
         var output = connection.Transport.Output;
-        // The first frame is the hello. Reject a caller that is unknown, incompatible or removed.
-        if (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is not { } first)
+        if (await ReadHelloOrRejectAsync(connection, input, output).ConfigureAwait(false) is not { } hello)
         {
             return;
         }
 
-        if (Rejection(connection, first, out var hello) is { } rejection)
-        {
-            // A transient rejection only says that this node is starting or stopping, which is not worth a warning.
-            if (!HelloRejection.IsTransient(rejection) && ShouldLog(hello.From ?? "", rejection))
-            {
-                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
-            }
-
-            await output.WriteAsync(Frame.Text(FrameKind.Refusal, rejection)).ConfigureAwait(false);
-            return;
-        }
-
-        // A removed node may have missed its removal. This frame names the configuration that removed it, and makes it
-        // stop. hello.Configuration is the index of the newest configuration that the caller knows.
-        var membership = callers.Of(hello.From, hello.Configuration);
-        if (membership is CallerStanding.Removed removed)
-        {
-            var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
-            Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
-            await output.WriteAsync(Frame.Removed(removed.By.Index, message)).ConfigureAwait(false);
-            return;
-        }
-
-        // Admit the connection, which stops the timer that closes unidentified ones. Then close the caller's older
-        // connection for the same channel.
-        connection.Features.Get<IPeerAdmission>()?.Admit();
-        _rejected.TryRemove(hello.From, out _);
-        var key = (hello.From, hello.Channel);
-        _newest.AddOrUpdate(
-            key,
-            connection,
-            (_, older) =>
-            {
-#if CHAOS
-                if (_servesOldConnections)
-                {
-                    return connection;
-                }
-
-#endif
-                older.Abort(new ConnectionAbortedException("superseded by a newer connection"));
-                return connection;
-            }
-        );
+        Admit(connection, hello);
         try
         {
-            // Complete the handshake. Each node sends a testimony: how far it has seen the other's log reach. By it,
-            // the other can detect that its folder was rolled back. Testified takes the caller's, and Testify makes
-            // this node's.
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
-            identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
-            var welcome = new Frame.WelcomeBody(
-                clocks.Now,
-                protocol,
-                identity.StateVersion,
-                identity.Lineage(),
-                clocks.Confirmed,
-                identity.Testify(hello.From)
-            );
-            await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
+            await output.WriteAsync(Frame.Welcome(ExchangeTestimonies(hello, protocol))).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {
-                // A frame may have been buffered before a newer connection aborted this one.
-                if ((!_newest.TryGetValue(key, out var current) || current != connection)
-#if CHAOS
-                    && !_servesOldConnections
-#endif
-                )
-                {
-                    throw new ConnectionAbortedException("superseded by a newer connection");
-                }
-
-                // The membership and the history (lineage) can change while the connection is open, so check them for
-                // each frame.
-                if (
-                    callers.Of(hello.From, hello.Configuration) is not CallerStanding.Accepted
-                    || hello.Lineage.Contradicts(identity.Lineage())
-                )
-                {
-                    throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
-                }
+                ThrowIfNoLongerServed(connection, hello);
 
                 // A node that installs a snapshot never applies the history's first write, so it takes that write's
                 // time for its own lineage from the sender.
@@ -194,15 +120,123 @@ internal sealed partial class PeerServer(
         }
         finally
         {
-            // The failure detector probes the leader when its connection for entries closes. Report that only if no
-            // newer connection replaced this one, because a newer one proves that the node is alive.
-            if (
-                _newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(key, connection))
-                && hello.Channel == PeerChannel.Entries
-            )
+            OnClosed(connection, hello);
+        }
+    }
+
+    /// <summary>Reads the first frame, the hello, and rejects an unknown, incompatible or removed caller.</summary>
+    /// <returns>The hello; null if the caller was rejected, or has closed the connection.</returns>
+    private async ValueTask<Frame.HelloBody?> ReadHelloOrRejectAsync(
+        ConnectionContext connection,
+        PipeReader input,
+        PipeWriter output
+    )
+    {
+        if (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is not { } first)
+        {
+            return null;
+        }
+
+        if (CheckHello(connection, first, out var hello) is { } rejection)
+        {
+            // A transient rejection only says that this node is starting or stopping, which is not worth a warning.
+            if (!HelloRejection.IsTransient(rejection) && ShouldLog(hello.From ?? "", rejection))
             {
-                _handler?.Disconnected(hello.From);
+                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
             }
+
+            await output.WriteAsync(Frame.Text(FrameKind.Refusal, rejection)).ConfigureAwait(false);
+            return null;
+        }
+
+        // A removed node may have missed its removal. This frame names the configuration that removed it, and makes it
+        // stop. hello.Configuration is the index of the newest configuration that the caller knows.
+        if (callers.Of(hello.From, hello.Configuration) is CallerStanding.Removed removed)
+        {
+            var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
+            Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
+            await output.WriteAsync(Frame.Removed(removed.By.Index, message)).ConfigureAwait(false);
+            return null;
+        }
+
+        return hello;
+    }
+
+    /// <summary>Serves this connection for its caller and channel from now on, and closes the older one.</summary>
+    private void Admit(ConnectionContext connection, in Frame.HelloBody hello)
+    {
+        // Stop the timer that closes connections which have not identified themselves.
+        connection.Features.Get<IPeerAdmission>()?.Admit();
+        _loggedRejections.TryRemove(hello.From, out _);
+        _servedConnections.AddOrUpdate(
+            (hello.From, hello.Channel),
+            connection,
+            (_, older) =>
+            {
+#if CHAOS
+                if (_servesOldConnections)
+                {
+                    return connection;
+                }
+
+#endif
+                older.Abort(new ConnectionAbortedException("superseded by a newer connection"));
+                return connection;
+            }
+        );
+    }
+
+    /// <summary>
+    /// Takes the caller's testimony, and builds the welcome with this node's. A testimony says how far its sender has
+    /// seen the receiver's log reach. A receiver that has less learns that its folder was rolled back.
+    /// </summary>
+    private Frame.WelcomeBody ExchangeTestimonies(in Frame.HelloBody hello, ushort protocol)
+    {
+        identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
+        return new Frame.WelcomeBody(
+            clocks.Now,
+            protocol,
+            identity.StateVersion,
+            identity.Lineage(),
+            clocks.Confirmed,
+            identity.Testify(hello.From)
+        );
+    }
+
+    /// <summary>Checks, before each frame, what may have changed since the handshake.</summary>
+    private void ThrowIfNoLongerServed(ConnectionContext connection, in Frame.HelloBody hello)
+    {
+        // A frame may have been buffered before a newer connection aborted this one.
+        var isSuperseded =
+            !_servedConnections.TryGetValue((hello.From, hello.Channel), out var served) || served != connection;
+#if CHAOS
+        isSuperseded &= !_servesOldConnections;
+#endif
+        if (isSuperseded)
+        {
+            throw new ConnectionAbortedException("superseded by a newer connection");
+        }
+
+        // The caller may have been removed, or this node's first write may have shown that the histories differ.
+        var isAccepted = callers.Of(hello.From, hello.Configuration) is CallerStanding.Accepted;
+        if (!isAccepted || hello.Lineage.Contradicts(identity.Lineage()))
+        {
+            throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
+        }
+    }
+
+    /// <summary>
+    /// Forgets a connection that has ended. The end of one for entries may mean that the leader has died, so it is
+    /// reported to the failure detector, unless a newer connection proves that the caller is alive.
+    /// </summary>
+    private void OnClosed(ConnectionContext connection, in Frame.HelloBody hello)
+    {
+        var wasNewest = _servedConnections.TryRemove(
+            new KeyValuePair<(string, PeerChannel), ConnectionContext>((hello.From, hello.Channel), connection)
+        );
+        if (wasNewest && hello.Channel == PeerChannel.Entries)
+        {
+            _handler?.Disconnected(hello.From);
         }
     }
 
@@ -212,21 +246,21 @@ internal sealed partial class PeerServer(
     /// </summary>
     private bool ShouldLog(string caller, string rejection)
     {
-        if (_rejected.GetValueOrDefault(caller) == rejection)
+        if (_loggedRejections.GetValueOrDefault(caller) == rejection)
         {
             return false;
         }
 
-        if (_rejected.Count < MaxRejected)
+        if (_loggedRejections.Count < MaxRejected)
         {
-            _rejected[caller] = rejection;
+            _loggedRejections[caller] = rejection;
         }
 
         return true;
     }
 
     /// <summary>Parses the hello, and returns why its sender is rejected; null if it is not.</summary>
-    private string? Rejection(ConnectionContext connection, ReceivedFrame frame, out Frame.HelloBody hello)
+    private string? CheckHello(ConnectionContext connection, ReceivedFrame frame, out Frame.HelloBody hello)
     {
         hello = default;
         if (frame.Kind != FrameKind.Hello)
@@ -235,14 +269,12 @@ internal sealed partial class PeerServer(
         }
 
         hello = Frame.ReadHello(frame.Body.Span);
-        if (
-            options.Protection?.CheckCaller(
-                connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate,
-                hello.From,
-                callers.Find(hello.From)
-            ) is
-            { } certificateError
-        )
+        var certificateError = options.Protection?.CheckCaller(
+            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate,
+            hello.From,
+            callers.Find(hello.From)
+        );
+        if (certificateError is not null)
         {
             return certificateError;
         }
@@ -304,8 +336,8 @@ internal sealed partial class PeerServer(
 
             case (PeerChannel.Questions, FrameKind.Confirm):
                 // A follower requests a read index. The default, index 0, tells it that this node can't confirm its
-                // leadership. The reply also carries this node's wall clock (Now) and the cluster time (Confirmed), by
-                // which the follower checks its own clock.
+                // leadership. The reply also carries this node's wall clock and the cluster time, by which the follower
+                // checks its own clock.
                 var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,

@@ -1,4 +1,3 @@
-using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.CatchUp;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Elections;
@@ -9,14 +8,13 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
 using RaftCluster.Node.Consensus.Writes;
-using LogEntry = RaftCluster.Node.Consensus.Log.LogEntry;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
 /// <summary>
-/// Creates and connects the components for elections, replication, read indexes and membership changes, and receives
-/// the leader's append requests. It has no rows, snapshots or sockets, so the node and the simulations run the same
-/// core.
+/// Creates, connects, starts and stops the components for elections, replication, read indexes and membership changes.
+/// It has no rows, snapshots or sockets, so the node and the simulations run the same core. "The library" is DotNext's
+/// Raft. RaftCore.Appends.cs receives the leader's entries.
 /// </summary>
 internal sealed partial class RaftCore : IAsyncDisposable
 {
@@ -77,14 +75,24 @@ internal sealed partial class RaftCore : IAsyncDisposable
         {
             AuditTrail = persistent,
         };
-        var known = Known = new KnownLeader(options, raft, persistent, peers);
-        var rebuild = Rebuild = new Rebuild(storage, peers, progress, known.Watch, raft, options, time, stop, logger);
+        var knownLeader = Known = new KnownLeader(options, raft, persistent, peers);
+        var rebuild = Rebuild = new Rebuild(
+            storage,
+            peers,
+            progress,
+            knownLeader.Watch,
+            raft,
+            options,
+            time,
+            stop,
+            logger
+        );
 
         // Reads and writes.
         var probe = Probe = new QuorumProbe(self, raft, log, configurations, peers, time);
         LeaderIndex = new LeaderReadIndex(raft, progress, log, probe);
-        var followerIndex = new FollowerReadIndex(peers, known.Watch.Replacement);
-        ReadIndex = new ClusterReadIndex(options, known, LeaderIndex, followerIndex, time);
+        var followerIndex = new FollowerReadIndex(peers, knownLeader.Watch.Replacement);
+        ReadIndex = new ClusterReadIndex(options, knownLeader, LeaderIndex, followerIndex, time);
         Versions = new StateVersionGate(
             options,
             log,
@@ -118,13 +126,13 @@ internal sealed partial class RaftCore : IAsyncDisposable
         };
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
-        HandOver = new HandOver(raft, log, peers, Proposer, known.Watch, () => persistent.LeaderTerm, options);
+        HandOver = new HandOver(raft, log, peers, Proposer, knownLeader.Watch, () => persistent.LeaderTerm, options);
         Changes = new LeadershipChanges(
             options,
             persistent,
             peers,
             raft,
-            known,
+            knownLeader,
             ReadIndex,
             Proposer,
             HandOver,
@@ -134,7 +142,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             logger
         );
         _linkWarmer = new PeerLinkWarmer(peers, options);
-        Reachability = new LeaderReachability(options, known, peers, Contact, Changes, time, logger);
+        Reachability = new LeaderReachability(options, knownLeader, peers, Contact, Changes, time, logger);
         RollbackDetector = new RollbackDetector(
             log,
             votes,
@@ -147,7 +155,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
         Configurations = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
-        var limits = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
+        var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
         Membership = new MembershipChanges(
             self,
             raft,
@@ -156,7 +164,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             progress,
             configurations,
             peers,
-            limits,
+            membershipRules,
             adopt: Configurations.AdoptAsync,
             handOver: cancellation => Changes.HandOverAsync(to: null, cancellation),
             options.StateVersion,
@@ -167,7 +175,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         _feeds = new LearnerFeeds(raft, persistent, log, progress, configurations, peers, options, time);
         _membershipManager = new MembershipManager(
             Membership,
-            limits,
+            membershipRules,
             _feeds,
             leads: () => raft.LeadsWithCommit,
             options,
@@ -261,54 +269,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Changes the members, unless this node is handing over its leadership.</summary>
     public async ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
-        // A cluster that may be new (MayBeNew), or still waits for a member to report its version (IsUndecided), first
-        // gets its state version. That is a membership change too, and only one may run at a time. InitializeAsync
-        // returns false if this node does not lead, or the time is up.
-        if (
-            (Versions.MayBeNew || Versions.IsUndecided)
-            && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false)
-        )
+        // A new cluster first gets its state version, because that is a membership change too, and only one may run at
+        // a time. InitializeAsync returns false if this node does not lead, or the time is up.
+        if (Versions.NeedsInitialVersion && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false))
         {
             return new MembershipResponse.NotLeader();
         }
 
         return await ChangeUnlessPausedAsync(change, cancellation).ConfigureAwait(false);
-    }
-
-    /// <summary>
-    /// Handles a leader's entries or heartbeat. A node that has lost its disk may have been in a later term than it
-    /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. With
-    /// <paramref name="leaderSupportsRecovery"/>, the leader sees that in the response's stage.
-    /// </summary>
-    public async ValueTask<AppendReply> AppendAsync(
-        string leader,
-        AppendRequest request,
-        LogEntry[] entries,
-        bool leaderSupportsRecovery,
-        CancellationToken token
-    )
-    {
-        while (true)
-        {
-            // Read the stage first, so that the request is checked against the term that the recovery has learned.
-            var recovery = Rebuild.Stage;
-            var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
-            var mayRespond = recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery;
-            if (mayRespond)
-            {
-                // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
-                var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
-                return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
-                {
-                    Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
-                    CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
-                };
-            }
-
-            // A leader of an older version counts every response, so it gets none until this node knows its term. The
-            // request is then checked again, against that term.
-            await Rebuild.TermKnown.WaitAsync(token).ConfigureAwait(false);
-        }
     }
 
     /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>
@@ -366,55 +334,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
         }
 
         await _feeds.DisposeAsync().ConfigureAwait(false);
-    }
-
-    private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
-        string leader,
-        AppendRequest request,
-        LogEntry[] entries,
-        CancellationToken token
-    )
-    {
-        // A deposed leader's request must not count as leader contact while it waits to be rejected.
-        var isCurrent = request.Term >= _storage.Votes.Term;
-        var isAccepted = false;
-        if (isCurrent)
-        {
-            Contact.BeginRequest();
-            Configurations.RecordLeaderCommit(request.Committed);
-        }
-
-        try
-        {
-            var result = await Raft.OnAppendAsync(
-                    leader,
-                    request.Term,
-                    entries,
-                    request.PreviousIndex,
-                    request.PreviousTerm,
-                    request.Committed,
-                    token
-                )
-                .ConfigureAwait(false);
-            // The sender is accepted as the leader unless this node has a later term, even if the entries do not fit.
-            isAccepted = result.Term <= request.Term;
-            return result;
-        }
-        finally
-        {
-            if (isCurrent)
-            {
-                Contact.EndRequest(isAccepted ? leader : null);
-            }
-
-            if (isAccepted)
-            {
-                // Compare the state hash with the leader's. The watermark records the term and the commit index that
-                // the leader had: if it ever returns with less, its folder was rolled back.
-                States.CheckLeaderState(leader, request.State);
-                Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
-            }
-        }
     }
 
     // The proposer is paused while this node hands over its leadership.

@@ -19,7 +19,7 @@ internal sealed class StatusReport(
     CommitProgress progress,
     ConfigurationStore configurations,
     PeerTable peers,
-    KnownLeader known,
+    KnownLeader knownLeader,
     Proposer proposer,
     Elector elector,
     LeaderContact contact,
@@ -41,12 +41,12 @@ internal sealed class StatusReport(
         get
         {
             var term = votes.Term;
-            var leader = known.LeaderIn(term);
+            var leader = knownLeader.LeaderIn(term);
             var leads = leader?.Id == options.Self.Id;
             var configuration = configurations.Newest(log);
             return new ConsensusStatus(
-                known.Self,
-                known.RoleUnder(leader),
+                knownLeader.Self,
+                knownLeader.RoleUnder(leader),
                 leader,
                 term,
                 log.LastIndex,
@@ -81,8 +81,8 @@ internal sealed class StatusReport(
         get
         {
             var term = votes.Term;
-            var leader = known.LeaderIn(term);
-            var role = known.RoleUnder(leader);
+            var leader = knownLeader.LeaderIn(term);
+            var role = knownLeader.RoleUnder(leader);
             var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
             // Every request reads this, so reuse the last instance while nothing has changed.
             var cached = Volatile.Read(ref _leadership);

@@ -70,49 +70,55 @@ public static class LogInspector
         // The segments before the last reset of the log are void. Without a reset this is 0, so none is.
         var resetSequence = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 
-        // Each segment's end is recorded in the next one's header. So a segment stays pending until that header was
-        // read, and each iteration reports the records of the previous segment.
-        (string Name, SegmentHeader Header)? pending = null;
+        // Each segment's end is recorded in the next one's header. So each iteration reads one header, and then
+        // reports the records of the previous segment.
+        (string Name, SegmentHeader Header)? previous = null;
         foreach (var sequence in segments)
         {
             var name = LogFolder.SegmentName(sequence);
-            var error = ReadHeader(disk, Path.Combine(folder, name), out var header);
-            error ??= header.Sequence == sequence ? null : $"its header is that of segment {header.Sequence:x16}";
-            error ??=
-                pending is { } before && before.Header.Sequence != sequence - 1
-                    ? "the segment before it is missing"
-                    : null;
-            error ??=
-                // Each header repeats the salt (the checksum seed) of the segment before it.
-                pending is { } previous
-                && previous.Header.Salt != header.PreviousSalt
-                    ? "it does not continue the segment before it"
-                    : null;
+            var error =
+                ReadHeader(disk, Path.Combine(folder, name), out var header)
+                ?? CheckOrder(header, sequence, previous?.Header);
             if (error is not null)
             {
                 yield return new LogFinding.Damaged(name, 0, error);
             }
 
-            foreach (
-                var finding in ReadSegment(
-                    disk,
-                    folder,
-                    pending,
-                    error is null ? header.PreviousEnd : null,
-                    resetSequence
-                )
-            )
+            long? previousEnd = error is null ? header.PreviousEnd : null;
+            foreach (var finding in ReadSegment(disk, folder, previous, previousEnd, resetSequence))
             {
                 yield return finding;
             }
 
-            pending = error is null ? (name, header) : null;
+            previous = error is null ? (name, header) : null;
         }
 
-        foreach (var finding in ReadSegment(disk, folder, pending, end: null, resetSequence))
+        foreach (var finding in ReadSegment(disk, folder, previous, end: null, resetSequence))
         {
             yield return finding;
         }
+    }
+
+    // Checks that a header fits its file's name, and follows the previous header. Returns the error, or null.
+    private static string? CheckOrder(SegmentHeader header, long sequenceOfFile, SegmentHeader? previous)
+    {
+        if (header.Sequence != sequenceOfFile)
+        {
+            return $"its header is that of segment {header.Sequence:x16}";
+        }
+
+        if (previous is not { } previousHeader)
+        {
+            return null;
+        }
+
+        if (previousHeader.Sequence != sequenceOfFile - 1)
+        {
+            return "the segment before it is missing";
+        }
+
+        // Each header repeats the salt (the random checksum seed) of the segment before it.
+        return previousHeader.Salt == header.PreviousSalt ? null : "it does not continue the segment before it";
     }
 
     private static bool IsReset(IDisk disk, string folder, long sequence) =>
@@ -158,14 +164,14 @@ public static class LogInspector
         );
         using var file = disk.Open(Path.Combine(folder, name), DiskOpen.Read);
         var scan = new SegmentScan(file, header.Salt);
-        var at = (long)SegmentHeader.RecordsBegin;
-        while (at < (end ?? long.MaxValue) && scan.TryRead(at, out var record))
+        var offset = (long)SegmentHeader.RecordsBegin;
+        while (offset < (end ?? long.MaxValue) && scan.TryRead(offset, out var record))
         {
             // A marker is always the last record, because the next entry overwrites it.
             if (record.Kind == LogRecord.Mark)
             {
-                yield return new LogFinding.Marked(name, at);
-                at += record.Size;
+                yield return new LogFinding.Marked(name, offset);
+                offset += record.Size;
                 break;
             }
 
@@ -173,31 +179,31 @@ public static class LogInspector
                 record.Index,
                 record.Term,
                 (LogEntryKind)record.Kind,
-                scan.Payload(at, record).ToArray()
+                scan.Payload(offset, record).ToArray()
             );
-            yield return new LogFinding.Written(name, at, entry, record.PreviousTerm, record.Synced);
-            at += record.Size;
+            yield return new LogFinding.Written(name, offset, entry, record.PreviousTerm, record.Synced);
+            offset += record.Size;
         }
 
         if (end is { } limit)
         {
-            if (at != limit)
+            if (offset != limit)
             {
-                yield return new LogFinding.Damaged(name, at, "an unreadable record");
+                yield return new LogFinding.Damaged(name, offset, "an unreadable record");
             }
 
             yield break;
         }
 
-        switch (scan.ClassifyTail(at))
+        switch (scan.ClassifyTail(offset))
         {
             case TailKind.Torn:
-                yield return new LogFinding.Torn(name, at);
+                yield return new LogFinding.Torn(name, offset);
                 break;
             case TailKind.Damaged:
                 yield return new LogFinding.Damaged(
                     name,
-                    at,
+                    offset,
                     "an unreadable record before others that were written after it was synced"
                 );
                 break;

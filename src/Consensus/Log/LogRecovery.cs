@@ -124,57 +124,68 @@ internal sealed class LogRecovery
                 + $"and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
         );
 
-        // Read records up to the end that the next segment's header states, or up to unreadable bytes, or a sync mark:
-        // a record without an entry, which says that everything before it is on disk. Each record states how far the
-        // segment was synced when it was written.
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
-        var at = (long)SegmentHeader.RecordsBegin;
-        var syncedEnd = (long)SegmentHeader.RecordsBegin;
-        var marked = false;
-        while (at < limit && !marked && scan.TryRead(at, out var record))
-        {
-            syncedEnd = record.Synced;
-            marked = record.Kind == LogRecord.Mark;
-            if (!marked)
-            {
-                AddRecord(segment, at, record);
-                at += record.Size;
-            }
-        }
-
+        var (end, syncedEnd, endsWithMark) = ReplayRecords(segment, scan, limit);
         if (next is not null)
         {
             // This segment was complete before the next one was started, so every record must be readable.
-            Require(at == limit, segment.File, at, "an unreadable record", Terms.Last + 1);
+            Require(end == limit, segment.File, end, "an unreadable record", Terms.Last + 1);
         }
         else
         {
-            // A mark is where the next entry goes and will be overwritten, so the tail starts after it.
-            var tail = scan.ClassifyTail(marked ? at + LogRecord.HeaderBytes : at);
+            // The bytes after the last record are zeros, the remains of a write that a crash has torn, or damage.
+            var tail = scan.ClassifyTail(endsWithMark ? end + LogRecord.HeaderBytes : end);
             Require(
                 tail != TailKind.Damaged,
                 segment.File,
-                at,
+                end,
                 "an unreadable record before others that were written after it was synced",
                 Terms.Last + 1
             );
-            End = at;
+            End = end;
             SyncedEnd = syncedEnd;
             IsTailTorn = tail == TailKind.Torn;
         }
 
-        segment.End = at;
+        segment.End = end;
     }
 
-    private void AddRecord(Segment segment, long at, in LogRecord record)
+    /// <summary>
+    /// Adds a segment's entries, up to the offset <paramref name="limit"/>, unreadable bytes, or a sync mark: a record
+    /// without an entry, which says that everything before it is on disk.
+    /// </summary>
+    /// <returns>
+    /// Where the entries end; how far the segment was synced when its last record was written; and whether a mark
+    /// follows the entries. The next entry overwrites a mark, so the end is before it.
+    /// </returns>
+    private (long End, long SyncedEnd, bool EndsWithMark) ReplayRecords(Segment segment, SegmentScan scan, long limit)
+    {
+        var offset = (long)SegmentHeader.RecordsBegin;
+        var syncedEnd = (long)SegmentHeader.RecordsBegin;
+        while (offset < limit && scan.TryRead(offset, out var record))
+        {
+            syncedEnd = record.Synced;
+            if (record.Kind == LogRecord.Mark)
+            {
+                return (offset, syncedEnd, EndsWithMark: true);
+            }
+
+            AddRecord(segment, offset, record);
+            offset += record.Size;
+        }
+
+        return (offset, syncedEnd, EndsWithMark: false);
+    }
+
+    private void AddRecord(Segment segment, long offset, in LogRecord record)
     {
         // Configuration is the highest kind that this version knows.
         if (record.Kind > (byte)LogEntryKind.Configuration)
         {
             throw new NewerFormatException(
                 segment.File.Path,
-                at,
+                offset,
                 $"a record of kind {record.Kind} at index {record.Index}"
             );
         }
@@ -185,14 +196,14 @@ internal sealed class LogRecovery
                 && record.Term >= 1
                 && record.Term >= record.PreviousTerm,
             segment.File,
-            at,
+            offset,
             $"a record with index {record.Index} and term {record.Term} after index {Terms.Last}",
             record.Index
         );
         if (record.Index <= Terms.Floor)
         {
-            // The record replaces entries of segments that have been dropped, so all entries before it were dropped
-            // too.
+            // The floor is the index before the log's first entry. This record replaced an entry of a segment that has
+            // since been compacted away. All entries before it are gone too, so the log starts with this record.
             Terms = new TermIndex(record.Index - 1, record.PreviousTerm);
         }
         else
@@ -200,7 +211,7 @@ internal sealed class LogRecovery
             Require(
                 Terms.TermAt(record.Index - 1) == record.PreviousTerm,
                 segment.File,
-                at,
+                offset,
                 $"a record that follows term {record.PreviousTerm} where the log has term "
                     + $"{Terms.TermAt(record.Index - 1)}",
                 record.Index
@@ -211,7 +222,7 @@ internal sealed class LogRecovery
         }
 
         Terms.Add(record.Term);
-        Index.Put(record.Index, segment, (uint)at);
+        Index.Put(record.Index, segment, (uint)offset);
     }
 
     private static void Require(bool condition, IDiskFile file, long offset, string error, long? index = null)

@@ -3,7 +3,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-// This part reads entries: recent ones from memory, and older ones from the segment files, outside the lock.
+// SegmentedLog is the Raft log, in files called segments. This part reads entries: recent ones from memory (_recent),
+// and older ones from the files, outside the lock. _index knows the segment and the offset of each entry on disk. The
+// budget is the payload bytes that a read may still return.
 public sealed partial class SegmentedLog
 {
     /// <summary>
@@ -51,39 +53,41 @@ public sealed partial class SegmentedLog
                 return null;
             }
 
-            var segment = _index.Find(next);
-            Invariant.Holds(segment is not null, "what is not in memory is in a segment");
-
-            // The run stays within this segment, and stops before the entries that are in memory. Its bytes end where
-            // the record after it starts, or with the segment.
-            var until = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);
-            var start = segment.OffsetOf(next);
-            var end = segment.End;
-            var offsets = new List<uint> { start };
-            // Collect the offsets up to the last requested entry, or up to the first one that exceeds the byte budget.
-            for (var index = next + 1; ; index++)
-            {
-                if (index > until)
-                {
-                    end = index <= segment.Last ? segment.OffsetOf(index) : end;
-                    break;
-                }
-
-                var offset = segment.OffsetOf(index);
-                offsets.Add(offset);
-                // An underestimate, so the run may have an entry too many. ReadRun applies the budget exactly.
-                var payloadBytesBefore = offset - start - (long)LogRecord.HeaderBytes * offsets.Count;
-                if (payloadBytesBefore > budget)
-                {
-                    end = index < segment.Last ? segment.OffsetOf(index + 1) : end;
-                    break;
-                }
-            }
-
-            // The file is read outside the lock, so keep it open even if the segment is dropped meanwhile.
-            segment.Retain();
-            return new DiskRun(segment, next, offsets.ToArray(), end);
+            return LocateOnDisk(next, last, budget);
         }
+    }
+
+    /// <summary>Finds the records to read from the first entry's segment. Called under the lock.</summary>
+    private DiskRun LocateOnDisk(long first, long last, long budget)
+    {
+        var segment = _index.Find(first);
+        Invariant.Holds(segment is not null, "what is not in memory is in a segment");
+
+        // The run stays within this segment, and stops before the entries that are in memory.
+        var lastWanted = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);
+        var start = segment.OffsetOf(first);
+        var segmentEnd = segment.End;
+        var offsets = new List<uint> { start };
+        for (var index = first + 1; index <= lastWanted; index++)
+        {
+            var offset = segment.OffsetOf(index);
+            offsets.Add(offset);
+
+            // An underestimate, so the run may have an entry too many. ReadRun applies the budget exactly.
+            var payloadBytesBefore = offset - start - (long)LogRecord.HeaderBytes * offsets.Count;
+            if (payloadBytesBefore > budget)
+            {
+                break;
+            }
+        }
+
+        // The run's bytes end where the record after it starts, or with the segment.
+        var indexAfterRun = first + offsets.Count;
+        var end = indexAfterRun <= segment.Last ? segment.OffsetOf(indexAfterRun) : segmentEnd;
+
+        // The file is read outside the lock, so keep it open even if the segment is dropped meanwhile.
+        segment.Retain();
+        return new DiskRun(segment, first, offsets.ToArray(), end);
     }
 
     private void ReadRecent(long next, long last, ref long budget, List<LogEntry> entries)
@@ -93,7 +97,8 @@ public sealed partial class SegmentedLog
         for (; until <= last; until++)
         {
             budget -= _recent[until].Payload.Length;
-            if (budget < 0 && entries.Count + (until - next) > 0)
+            var isFirstOfRead = entries.Count == 0 && until == next;
+            if (budget < 0 && !isFirstOfRead)
             {
                 break;
             }

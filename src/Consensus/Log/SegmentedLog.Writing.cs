@@ -1,8 +1,11 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-// This part writes the pending entries (appended, but not written yet) in batches, with one sync each, and deletes
-// compacted segments. It also performs a reset: after a snapshot the log is emptied in memory at once, and
-// _pendingReset is set until the disk has followed. The old segments wait in _voidSegments meanwhile.
+// SegmentedLog is the Raft log, in files called segments. This part is its writer thread, which repeats these steps:
+// 1. TakeBatch: sleep until there is work, and take all pending entries (appended, but not written yet) as one batch.
+// 2. ResetOnDisk, rarely: a snapshot has emptied the log in memory (_pendingReset), and the disk must follow.
+// 3. WriteBatch: write the batch, sync once, and complete the callers that wait for it (_waiters).
+// 4. RemoveDropped: delete the segments that compaction no longer needs.
+// While the thread sleeps, a follower's StoreAsync may do step 3 on its own thread, to save a thread switch.
 public sealed partial class SegmentedLog
 {
     private readonly SegmentFactory _factory;
@@ -10,17 +13,15 @@ public sealed partial class SegmentedLog
     private readonly Thread _thread;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // Used by the one thread that is writing: the writer thread, or a caller of StoreAsync while the writer thread
-    // waits. They hold where each entry of the batch was written, the waiters that its sync has satisfied, and the
-    // batch itself.
+    // These three are used by the one thread that is writing, without the lock. They hold where each entry of the batch
+    // was written, the waiters that its sync has satisfied, and the batch itself.
     private readonly List<Location> _locations = [];
-    private readonly List<SyncWaiter> _synced = [];
+    private readonly List<SyncWaiter> _satisfiedWaiters = [];
     private List<Pending> _batch = [];
 
-    // The lock _gate guards all fields from here on. These two say whether the writer thread sleeps, and whether it
-    // does so without a timeout, so that only a pulse wakes it.
-    private bool _writerWaits;
-    private bool _waitsForPulse;
+    // The lock _gate guards all fields from here on.
+    private bool _isWriterAsleep;
+    private bool _sleepsWithoutTimeout;
 
     // Whether a caller of StoreAsync is writing a batch on its own thread. The writer thread must wait meanwhile.
     private bool _callerIsWriting;
@@ -33,8 +34,8 @@ public sealed partial class SegmentedLog
     // How many batches were taken, and that count when the last sync mark was written (-1 before the first). A sync
     // mark is a record which says that everything before it is on disk. Without it, the next start could not tell
     // damage in the last batch from a write that a crash has torn.
-    private long _batches;
-    private long _markedAfter = -1;
+    private long _batchCount;
+    private long _batchCountAtLastMark = -1;
 
     // The lowest index at which the log was truncated while the current batch was being written outside the lock;
     // long.MaxValue if it was not.
@@ -50,7 +51,7 @@ public sealed partial class SegmentedLog
     /// </summary>
     private void WakeWriter()
     {
-        if (_writerWaits && !_callerIsWriting && HasWork)
+        if (_isWriterAsleep && !_callerIsWriting && HasWork)
         {
             Monitor.Pulse(_gate);
         }
@@ -124,7 +125,7 @@ public sealed partial class SegmentedLog
             _dropRequested |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
 
             // A writer thread that sleeps without a timeout would never write the mark for this batch.
-            if (_waitsForPulse || HasWork)
+            if (_sleepsWithoutTimeout || HasWork)
             {
                 Monitor.Pulse(_gate);
             }
@@ -148,17 +149,17 @@ public sealed partial class SegmentedLog
         if (StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
         {
             Publish();
-            Complete(_synced, synced: true);
-            _synced.Clear();
+            Complete(_satisfiedWaiters, synced: true);
+            _satisfiedWaiters.Clear();
             Thread.Yield();
         }
 #endif
         _writer.Sync();
         Publish();
-        Complete(_synced, synced: true);
+        Complete(_satisfiedWaiters, synced: true);
         _batch.Clear();
         _locations.Clear();
-        _synced.Clear();
+        _satisfiedWaiters.Clear();
     }
 
     /// <summary>Waits for something to do and takes all of it.</summary>
@@ -173,17 +174,17 @@ public sealed partial class SegmentedLog
             {
                 // Sleep until there is work. If the log stays idle for MarkAfter, write the sync mark. No timeout is
                 // needed if the last batch has its mark, or if a caller is writing, which pulses when it is done.
-                var batches = _batches;
-                _writerWaits = true;
-                _waitsForPulse = _callerIsWriting || _markedAfter == batches;
-                var woken = Monitor.Wait(_gate, _waitsForPulse ? Timeout.InfiniteTimeSpan : _options.MarkAfter);
-                _writerWaits = _waitsForPulse = false;
-                var stayedIdle = !woken && !_callerIsWriting && !HasWork && _batches == batches;
+                var batches = _batchCount;
+                _isWriterAsleep = true;
+                _sleepsWithoutTimeout = _callerIsWriting || _batchCountAtLastMark == batches;
+                var woken = Monitor.Wait(_gate, _sleepsWithoutTimeout ? Timeout.InfiniteTimeSpan : _options.MarkAfter);
+                _isWriterAsleep = _sleepsWithoutTimeout = false;
+                var stayedIdle = !woken && !_callerIsWriting && !HasWork && _batchCount == batches;
                 if (stayedIdle)
                 {
                     work = Work.Mark;
                     reset = null;
-                    _markedAfter = batches;
+                    _batchCountAtLastMark = batches;
                     return true;
                 }
             }
@@ -191,7 +192,8 @@ public sealed partial class SegmentedLog
             // Close after a failure, or when the log is stopping and no work is left.
             work = Work.Write;
             reset = _pendingReset;
-            if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropRequested && reset is null))
+            var isAllDone = _pending.Count == 0 && !_dropRequested && reset is null;
+            if (_failure is not null || (_stopping && isAllDone))
             {
                 return false;
             }
@@ -206,7 +208,7 @@ public sealed partial class SegmentedLog
     {
         (_batch, _pending) = (_pending, _batch);
         _truncatedDuringBatch = long.MaxValue;
-        _batches++;
+        _batchCount++;
     }
 
     /// <summary>
@@ -219,7 +221,7 @@ public sealed partial class SegmentedLog
             // The log was reset (emptied) while this batch was being written, so the batch is no part of it.
             if (_pendingReset is not null)
             {
-                Discard(_locations);
+                DiscardBatch(_locations);
                 return;
             }
 
@@ -234,7 +236,7 @@ public sealed partial class SegmentedLog
             Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _truncatedDuringBatch - 1));
             // Entries that are on disk may now leave the cache of recent entries.
             _recent.Evict(_syncedIndex);
-            _waiters.TakeUpTo(_syncedIndex, _synced);
+            _waiters.TakeUpTo(_syncedIndex, _satisfiedWaiters);
         }
     }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </summary>
 /// <remarks>
 /// This part opens the log, and appends and truncates in memory. SegmentedLog.Writing.cs has the writer thread,
-/// SegmentedLog.Reading.cs the reads, and SegmentedLog.Anew.cs the reset after a snapshot.
+/// SegmentedLog.Reading.cs the reads, and SegmentedLog.Reset.cs the reset after a snapshot.
 /// </remarks>
 public sealed partial class SegmentedLog : IRaftLog
 {
@@ -142,10 +142,10 @@ public sealed partial class SegmentedLog : IRaftLog
         {
             truncatedWaiters = AddMissing(entries, committed);
             stored = WaitForSync(last, onWriter: true);
-            // If the writer thread is idle (_writerWaits), write on this thread, which saves a thread switch. That is
-            // not possible while another caller is writing, or while a reset, which empties the log after a snapshot,
-            // has yet to reach the disk.
-            if (_pending.Count > 0 && _writerWaits && !_callerIsWriting && _pendingReset is null)
+            // If the writer thread sleeps, write on this thread, which saves a thread switch. That is not possible
+            // while another caller is writing, or while a reset of the log has yet to reach the disk.
+            var mayWriteHere = _isWriterAsleep && !_callerIsWriting && _pendingReset is null;
+            if (_pending.Count > 0 && mayWriteHere)
             {
                 writesHere = true;
                 _callerIsWriting = true;

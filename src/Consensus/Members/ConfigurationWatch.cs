@@ -16,7 +16,7 @@ internal sealed class ConfigurationWatch(
     CallerMembership callers,
     RaftNode raft,
     Rebuild rebuild,
-    Action<int, string> stopOnStoreFailure
+    Action<int, string> stop
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -44,7 +44,7 @@ internal sealed class ConfigurationWatch(
         Volatile.Write(ref _adopted, null);
         if (configuration.StateVersion > options.StateVersion)
         {
-            stopOnStoreFailure(
+            stop(
                 ExitCode.DataFolder,
                 ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion)
             );

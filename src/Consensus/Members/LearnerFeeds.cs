@@ -31,12 +31,12 @@ internal sealed class LearnerFeeds(
     private readonly Lock _gate = new();
 
     // The running feeds, and the former members with the timestamps of their removal. Both guarded by the gate.
-    private readonly Dictionary<PeerMember, Task> _running = [];
-    private ImmutableDictionary<PeerMember, long> _leaving = ImmutableDictionary<PeerMember, long>.Empty;
+    private readonly Dictionary<PeerMember, Task> _feeds = [];
+    private ImmutableDictionary<PeerMember, long> _formerMembers = ImmutableDictionary<PeerMember, long>.Empty;
 
     // Completed and replaced at a commit, but only while some feed waits for it. The counter says how many do.
     private TaskCompletionSource _commit = NewSignal();
-    private int _waiting;
+    private int _waitingFeeds;
 
     /// <summary>
     /// Starts a feed for each member that needs one and has none. Called periodically, and when the members change.
@@ -51,17 +51,19 @@ internal sealed class LearnerFeeds(
         var term = persistent.LeaderTerm;
         lock (_gate)
         {
-            foreach (var finished in _running.Where(run => run.Value.IsCompleted).Select(run => run.Key).ToArray())
+            foreach (var finished in _feeds.Where(run => run.Value.IsCompleted).Select(run => run.Key).ToArray())
             {
-                _running.Remove(finished);
+                _feeds.Remove(finished);
             }
 
             // The learners (members that are not voters) and the former members need a feed, except for this node.
-            foreach (var peer in peers.All.Except(peers.Voters).Concat(_leaving.Keys).Where(peer => peer.IsRemote))
+            foreach (
+                var peer in peers.All.Except(peers.Voters).Concat(_formerMembers.Keys).Where(peer => peer.IsRemote)
+            )
             {
-                if (!_running.ContainsKey(peer))
+                if (!_feeds.ContainsKey(peer))
                 {
-                    _running[peer] = BackgroundTasks.WatchAsync(
+                    _feeds[peer] = BackgroundTasks.WatchAsync(
                         "learner",
                         OnFailure.EndNode,
                         Task.Run(() => FeedAsync(peer, term), CancellationToken.None)
@@ -74,7 +76,7 @@ internal sealed class LearnerFeeds(
     /// <summary>Called when the commit index rises.</summary>
     public void Wake()
     {
-        if (Volatile.Read(ref _waiting) > 0)
+        if (Volatile.Read(ref _waitingFeeds) > 0)
         {
             Interlocked.Exchange(ref _commit, NewSignal()).TrySetResult();
         }
@@ -85,7 +87,9 @@ internal sealed class LearnerFeeds(
     {
         lock (_gate)
         {
-            _leaving = _leaving.AddRange(gone.Select(peer => KeyValuePair.Create(peer, time.GetTimestamp())));
+            _formerMembers = _formerMembers.AddRange(
+                gone.Select(peer => KeyValuePair.Create(peer, time.GetTimestamp()))
+            );
         }
 
         StartFeeds();
@@ -95,15 +99,11 @@ internal sealed class LearnerFeeds(
     /// <summary>Closes the links to former members that need no notification any more, or can't get one.</summary>
     public void CloseFinishedLinks()
     {
-        foreach (var (peer, since) in _leaving)
+        foreach (var (peer, since) in _formerMembers)
         {
             // Only a leader notifies, and not itself. A name that is still in the table has only changed its address.
-            if (
-                !raft.IsLeading
-                || !peer.IsRemote
-                || peers.Find(peer.Member.Id) is not null
-                || time.GetElapsedTime(since) > _removalNoticeTimeout
-            )
+            var needsNotice = raft.IsLeading && peer.IsRemote && peers.Find(peer.Member.Id) is null;
+            if (!needsNotice || time.GetElapsedTime(since) > _removalNoticeTimeout)
             {
                 Close(peer);
             }
@@ -117,11 +117,11 @@ internal sealed class LearnerFeeds(
         Task[] running;
         lock (_gate)
         {
-            running = [.. _running.Values];
+            running = [.. _feeds.Values];
         }
 
         await Task.WhenAll(running).ConfigureAwait(false);
-        foreach (var peer in _leaving.Keys)
+        foreach (var peer in _formerMembers.Keys)
         {
             peer.Close();
         }
@@ -148,7 +148,7 @@ internal sealed class LearnerFeeds(
                     // A learner that has caught up waits for the next commit or heartbeat. One that can't receive
                     // entries now waits even if more is committed already: no commit index exceeds long.MaxValue.
                     var wakeAbove = fed == LearnerProgress.CaughtUp ? committed : long.MaxValue;
-                    await WaitAsync(wakeAbove).ConfigureAwait(false);
+                    await WaitForCommitOrHeartbeatAsync(wakeAbove).ConfigureAwait(false);
                 }
             }
         }
@@ -172,11 +172,11 @@ internal sealed class LearnerFeeds(
     }
 
     private bool NeedsFeed(PeerMember peer) =>
-        _leaving.ContainsKey(peer) || (peers.All.Contains(peer) && !peers.Voters.Contains(peer));
+        _formerMembers.ContainsKey(peer) || (peers.All.Contains(peer) && !peers.Voters.Contains(peer));
 
     // Whether a former member that has all entries up to "committed" has thereby received its own removal.
     private bool KnowsOfRemoval(PeerMember peer, long committed) =>
-        _leaving.ContainsKey(peer)
+        _formerMembers.ContainsKey(peer)
         && configurations.NewestUpTo(log, committed).Configuration.Find(peer.Member.Id) is null;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -184,9 +184,9 @@ internal sealed class LearnerFeeds(
     /// <summary>
     /// Waits until the commit index exceeds <paramref name="committed"/>, or it is time for a heartbeat.
     /// </summary>
-    private async Task WaitAsync(long committed)
+    private async Task WaitForCommitOrHeartbeatAsync(long committed)
     {
-        Interlocked.Increment(ref _waiting);
+        Interlocked.Increment(ref _waitingFeeds);
         try
         {
             var commit = Volatile.Read(ref _commit).Task;
@@ -201,7 +201,7 @@ internal sealed class LearnerFeeds(
         }
         finally
         {
-            Interlocked.Decrement(ref _waiting);
+            Interlocked.Decrement(ref _waitingFeeds);
         }
     }
 
@@ -209,7 +209,7 @@ internal sealed class LearnerFeeds(
     {
         lock (_gate)
         {
-            _leaving = _leaving.Remove(peer);
+            _formerMembers = _formerMembers.Remove(peer);
         }
 
         peer.Close();

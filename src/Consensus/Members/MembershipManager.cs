@@ -98,8 +98,8 @@ internal sealed partial class MembershipManager(
 
     private async Task InitializeVersionAsync()
     {
-        // A cluster that may be new gets its version at once if all members have reported theirs. Otherwise it is
-        // recorded as undecided, and gets it here later: the common version is 0 until the last one has reported.
+        // A new cluster gets its version at once if all members have reported theirs. Otherwise it is recorded as
+        // undecided, and gets it here after the last report. The common version is 0 until then.
         if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
         {
             _ = await versions.InitializeAsync(_stopping.Token).ConfigureAwait(false);
@@ -109,29 +109,11 @@ internal sealed partial class MembershipManager(
     private async Task PromoteAsync()
     {
         var view = changes.View;
-        foreach (
-            var learner in view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto })
-        )
+        var learners = view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto });
+        foreach (var learner in learners)
         {
-            // A healthy learner responds, and is close behind the leader. Any other starts its waiting period again.
-            if (!rules.IsHealthy(view, learner.Id))
-            {
-                _caughtUpSince.Remove(learner.Id);
-                continue;
-            }
-
-            // A few entries may be many bytes, so the learner must also have all entries that existed when it came
-            // close. Match is the last index that it has, so Match + Lag is the leader's last index.
-            var health = view.HealthOf(learner.Id);
-            _caughtUpSince.TryAdd(learner.Id, (time.GetTimestamp(), health.Match + health.Lag));
-            var since = _caughtUpSince[learner.Id];
-
-            // Wait for the period, for those entries, and for the commit of the previous change of the members.
-            if (
-                time.GetElapsedTime(since.At) < options.PromotionAfter
-                || health.Match < since.Last
-                || !view.IsCommitted
-            )
+            // The previous change of the members must be committed too.
+            if (!HasStayedCaughtUp(view, learner.Id) || !view.IsCommitted)
             {
                 continue;
             }
@@ -140,18 +122,35 @@ internal sealed partial class MembershipManager(
             _caughtUpSince.Remove(learner.Id);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
             expiry.CancelAfter(options.ElectionTimeout * 4);
-            if (
-                await changes
-                    .ChangeAsync(new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter }, expiry.Token)
-                    .ConfigureAwait(false)
-                is MembershipResponse.Rejected rejected
-            )
+            var promotion = new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter };
+            var response = await changes.ChangeAsync(promotion, expiry.Token).ConfigureAwait(false);
+            if (response is MembershipResponse.Rejected rejected)
             {
                 Log.NotPromoted(logger, learner.Id, rejected.Detail);
             }
 
             return;
         }
+    }
+
+    /// <summary>Starts or resets a learner's waiting period, and tells whether it is over.</summary>
+    private bool HasStayedCaughtUp(MembershipView view, string learner)
+    {
+        // A healthy learner responds, and is close behind the leader. Any other starts its waiting period again.
+        if (!rules.IsHealthy(view, learner))
+        {
+            _caughtUpSince.Remove(learner);
+            return false;
+        }
+
+        // Match is the last index that the learner has, and Lag the number of entries that it lacks.
+        var health = view.HealthOf(learner);
+        var leaderLastIndex = health.Match + health.Lag;
+        _caughtUpSince.TryAdd(learner, (time.GetTimestamp(), leaderLastIndex));
+        var since = _caughtUpSince[learner];
+
+        // A few entries may be many bytes, so it must also have all entries that existed when the period started.
+        return time.GetElapsedTime(since.At) >= options.PromotionAfter && health.Match >= since.Last;
     }
 
     private static partial class Log

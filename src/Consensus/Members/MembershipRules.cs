@@ -119,10 +119,10 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             );
         }
 
+        // existing is the member that has the requested name; null if there is none.
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-            // The second element is the member that has the requested name; null if there is none.
             // A joining node takes the place of the placeholder that was added for its address.
             (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideAddition(
                 view with
@@ -193,9 +193,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         var version = raise.StateVersion;
 
         // A new cluster gets the newest version that its members can apply, up to the request's MaximumIfNew.
-        var isNew =
-            (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
-            || view.Current.StateVersion == ClusterConfiguration.Undecided;
+        var isFirstRequest = version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0;
+        var isNew = isFirstRequest || view.Current.StateVersion == ClusterConfiguration.Undecided;
         if (isNew)
         {
             version = Math.Max(version, Math.Min(view.CommonStateVersion, raise.MaximumIfNew));
@@ -209,22 +208,28 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         // All members must be able to apply the version. Undecided allows no new format, so it needs no reports.
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
-            // A new cluster draws its origin, the random number that identifies its history, if its version can store
-            // one. An upgraded cluster draws none, because the ids that it has given out must keep their meaning.
-            var origin = view.Current.Origin;
-            if (isNew && version >= ClusterConfiguration.FirstWithOrigin)
-            {
-                // The lowest bit records whether the origin is logged before the first write. Only then may session
-                // tokens include it.
-                origin = raise.PrecedesWrites ? view.DrawOrigin() | 1 : view.DrawOrigin() & ~1UL;
-            }
-
+            // A new cluster draws its origin if its version can store one. An upgraded cluster draws none, because the
+            // ids that it has given out must keep their meaning.
+            var drawsOrigin = isNew && version >= ClusterConfiguration.FirstWithOrigin;
+            var origin = drawsOrigin ? NewOrigin(view, raise.PrecedesWrites) : view.Current.Origin;
             return new MembershipDecision.Propose(
                 new ClusterConfiguration(view.Current.Members, version) { Origin = origin }
             );
         }
 
-        // Some members can't apply the version. Name them.
+        return RejectTooOld(view, version);
+    }
+
+    /// <summary>
+    /// Draws the random number that identifies a new cluster's history. Its lowest bit records whether it is logged
+    /// before the first write, because only then may session tokens include it.
+    /// </summary>
+    private static ulong NewOrigin(MembershipView view, bool precedesWrites) =>
+        precedesWrites ? view.DrawOrigin() | 1 : view.DrawOrigin() & ~1UL;
+
+    /// <summary>Rejects a state version, and names the members that can't apply it.</summary>
+    private static MembershipDecision.Reject RejectTooOld(MembershipView view, int version)
+    {
         var behind = view
             .Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
             .Where(member => member.Version < version)

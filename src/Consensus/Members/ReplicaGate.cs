@@ -46,32 +46,33 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     )
     {
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
-        if (Handler is not { } handler || !(changesVoters || change is MemberChange.Remove))
+        var movesRows = changesVoters || change is MemberChange.Remove;
+        if (Handler is not { } handler || !movesRows)
         {
-            // Without replicas, or if no vote changes and nobody is removed, no row is at risk: no rejection.
-            return default;
+            return new ReplicaVerdict(Rejection: null, Warning: null);
         }
 
-        // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first. The result is why the
-        // change must wait; null if the replicas are ready.
+        // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first. The obstacle says why
+        // the change must wait; it is null if the replicas are ready.
         var started = time.GetTimestamp();
         var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
-        var wait = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation)
+        var obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation)
             .ConfigureAwait(false);
-        // 2. The reason may be that the member has just died. Wait until that is clear, and if so, prepare without it.
-        // Skip this for a leaving member, which no silence makes dead.
-        if (wait is not null && !isDead && !IsLeaving(handler, change))
+
+        // 2. The member may have just died. Wait until that is clear, and if so, prepare without it. Skip this for a
+        // leaving member, because only an operator can declare that one dead.
+        if (obstacle is not null && !isDead && !IsLeaving(handler, change))
         {
             await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
             isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
             if (isDead)
             {
-                wait = await PrepareAsync(handler, change, changesVoters, isAlive: false, cancellation)
+                obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: false, cancellation)
                     .ConfigureAwait(false);
             }
         }
 
-        if (wait is null)
+        if (obstacle is null)
         {
             // The replicas are ready. Warn if a dead member is removed from a cluster that has such tables.
             _leaving.TryRemove(change.Id, out _);
@@ -79,30 +80,41 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return new ReplicaVerdict(Rejection: null, Warning: losesRows ? DescribeLoss(change.Id) : null);
         }
 
-        // 3. The replicas are not ready: reject the change. A member becomes leaving if it has responded during this
-        // call, that is, if the time since its last response (LastContact) is shorter than the call. Each retry renews
-        // that record, so that it does not expire.
-        var current = view();
-        var responds = rules.Responds(current, change.Id);
-        if (
-            change is MemberChange.Remove
-            && (
-                IsLeaving(handler, change)
-                || (responds && current.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))
-            )
-        )
+        // 3. The replicas are not ready, so reject the change.
+        return new ReplicaVerdict(Reject(handler, change, view(), obstacle, isDead, started), Warning: null);
+    }
+
+    /// <summary>Words the rejection of a change, and records whether its member is now leaving.</summary>
+    private MembershipResponse.Rejected Reject(
+        IReplicaHandler handler,
+        MemberChange change,
+        MembershipView view,
+        RemovalWait obstacle,
+        bool isDead,
+        long callStartedAt
+    )
+    {
+        // A member becomes leaving if it has responded during this call. Each retry renews that record, so that it does
+        // not expire. LastContact is the time since the member's last response.
+        var responds = rules.Responds(view, change.Id);
+        if (change is MemberChange.Remove && (IsLeaving(handler, change) || HasRespondedDuringCall()))
         {
             _leaving[change.Id] = time.GetTimestamp();
         }
 
-        // IsFinal means that a retry can't help, as when too few owners of a partition would remain. Otherwise
-        // ChangeInProgress tells the caller to retry. If the member is silent but not dead, that is the reason to
-        // report.
-        var rejection = new MembershipResponse.Rejected(
-            wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
-            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, current)
-        );
-        return new ReplicaVerdict(rejection, Warning: null);
+        // A retry can't help, as when too few owners of a partition would remain.
+        if (obstacle.IsFinal)
+        {
+            return new MembershipResponse.Rejected(MembershipRejection.WouldLoseQuorum, obstacle.Why);
+        }
+
+        // ChangeInProgress tells the caller to retry.
+        var isSilentButNotDead = !responds && !isDead;
+        var reason = isSilentButNotDead ? DescribeSilence(handler, change, view) : obstacle.Why;
+        return new MembershipResponse.Rejected(MembershipRejection.ChangeInProgress, reason);
+
+        bool HasRespondedDuringCall() =>
+            responds && view.HealthOf(change.Id).LastContact < time.GetElapsedTime(callStartedAt);
     }
 
     private static async Task<bool> IsListeningAsync(PeerAddress address)
@@ -136,10 +148,10 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         // A member that is removed first transfers its partitions of placed tables.
         if (
             change is MemberChange.Remove
-            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait
+            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } obstacle
         )
         {
-            return wait;
+            return obstacle;
         }
 
         string? why = null;
@@ -173,13 +185,16 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return false;
         }
 
-        // It has been silent long enough. That suffices if no rows are at stake: it only loses its vote, and delivers
-        // its rows later, or the cluster has no such tables, or it is no member any more. Otherwise its address must
-        // not accept connections either, because a paused process is silent too.
-        return change is not MemberChange.Remove
-            || !handler.HasTables
-            || view.Current.Find(change.Id) is not { } member
-            || !await IsListening(member.Member.Peer).ConfigureAwait(false);
+        // It has been silent long enough. That suffices if no rows can be lost: it only loses its vote, and delivers
+        // its rows later, or the cluster has no such tables, or it is no member any more.
+        var mayLoseRows = change is MemberChange.Remove && handler.HasTables;
+        if (!mayLoseRows || view.Current.Find(change.Id) is not { } member)
+        {
+            return true;
+        }
+
+        // A paused process is silent too, so its address must not accept connections either.
+        return !await IsListening(member.Member.Peer).ConfigureAwait(false);
     }
 
     /// <summary>

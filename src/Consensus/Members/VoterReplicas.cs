@@ -30,24 +30,7 @@ internal sealed class VoterReplicas(
             var cached = _cached;
             if (cached is null || !ReferenceEquals(cached.Of, committed))
             {
-                string[] nodes =
-                [
-                    .. committed
-                        .Configuration.Members.Where(member => member.IsVoter)
-                        .Select(member => member.Member.Id),
-                ];
-                cached = new CachedNodes(
-                    committed,
-                    new ReplicaNodes(committed.Index, [.. nodes], LocalIndex: Array.IndexOf(nodes, options.Self.Id))
-                    {
-                        Learners =
-                        [
-                            .. committed
-                                .Configuration.Members.Where(member => !member.IsVoter)
-                                .Select(member => member.Member.Id),
-                        ],
-                    }
-                );
+                cached = new CachedNodes(committed, NodesOf(committed));
                 _cached = cached;
             }
 
@@ -55,7 +38,7 @@ internal sealed class VoterReplicas(
         }
     }
 
-    /// <summary>The id of the cluster's history, which a restore or a recovery changes. It comes with the log.</summary>
+    /// <summary>The id of the cluster's history. It comes with the log; a restore or a recovery changes it.</summary>
     public ulong HistoryId => callers.Current.HistoryIdIn(options.ClusterId);
 
     /// <summary>
@@ -86,6 +69,16 @@ internal sealed class VoterReplicas(
         Volatile.Read(ref _replicaHandler) is { } handler
             ? handler.RespondAsync(channel, body, token)
             : throw new InvalidDataException("this node does not serve its replicas of leaderless tables yet");
+
+    private ReplicaNodes NodesOf(ConfigurationAt committed)
+    {
+        var members = committed.Configuration.Members;
+        string[] voters = [.. members.Where(member => member.IsVoter).Select(member => member.Id)];
+        return new ReplicaNodes(committed.Index, [.. voters], LocalIndex: Array.IndexOf(voters, options.Self.Id))
+        {
+            Learners = [.. members.Where(member => !member.IsVoter).Select(member => member.Id)],
+        };
+    }
 
     private sealed record CachedNodes(ConfigurationAt Of, ReplicaNodes Current);
 }

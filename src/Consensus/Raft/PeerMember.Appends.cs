@@ -4,14 +4,17 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <content>Single requests on the connection for entries.</content>
+// A PeerMember stands for one member of the cluster. In this part, the leader sends it a single request with entries
+// or a heartbeat, and records what the response says about the member: its round trip, its recovery and its disk.
+// From the main part: link is the connection, state() is this node's state hash, and CallAsync sends a request and sets
+// _status to whether the member responded.
 internal sealed partial class PeerMember
 {
     // The number of append requests in flight.
-    private int _appending;
+    private int _appendsInFlight;
 
     // The duration of the last heartbeat, in ticks; -1 before the first.
-    private long _roundTrip = -1;
+    private long _roundTripTicks = -1;
 
     /// <summary>
     /// The latest term and committed index that the member was seen to have. If it comes back with less, it has lost
@@ -27,9 +30,9 @@ internal sealed partial class PeerMember
     /// respond. A read uses it to choose the nearest voters for confirming the leadership.
     /// </summary>
     public TimeSpan? IdleRoundTrip =>
-        Volatile.Read(ref _appending) == 0
+        Volatile.Read(ref _appendsInFlight) == 0
         && _status == ClusterMemberStatus.Available
-        && Volatile.Read(ref _roundTrip) is >= 0 and var ticks
+        && Volatile.Read(ref _roundTripTicks) is >= 0 and var ticks
             ? TimeSpan.FromTicks(ticks)
             : null;
 
@@ -60,23 +63,23 @@ internal sealed partial class PeerMember
 
     private async Task<AppendReply> AppendAsync(AppendRequest request, CancellationToken token)
     {
+        var isHeartbeat = request.Entries.Count == 0;
         AppendReply reply;
         var started = time.GetTimestamp();
-        Interlocked.Increment(ref _appending);
+        Interlocked.Increment(ref _appendsInFlight);
         try
         {
-            // A request without entries is a heartbeat. Only those are timed, because entries add the time of the disk.
-            reply = await CallAsync(link!.AppendAsync, request, isTimed: request.Entries.Count == 0, token)
-                .ConfigureAwait(false);
+            // Only heartbeats are timed, because entries add the time of the disk.
+            reply = await CallAsync(link!.AppendAsync, request, isTimed: isHeartbeat, token).ConfigureAwait(false);
         }
         finally
         {
-            Interlocked.Decrement(ref _appending);
+            Interlocked.Decrement(ref _appendsInFlight);
         }
 
-        if (request.Entries.Count == 0)
+        if (isHeartbeat)
         {
-            Volatile.Write(ref _roundTrip, time.GetElapsedTime(started).Ticks);
+            Volatile.Write(ref _roundTripTicks, time.GetElapsedTime(started).Ticks);
         }
 
         Recovery = reply.Recovery;
@@ -89,7 +92,8 @@ internal sealed partial class PeerMember
         }
 
         // Free is -1 if the member does not report its disk. Store it only if it has changed, to save an allocation.
-        if (reply.Free >= 0 && (_diskSpace is not { } known || known.Free != reply.Free || known.IsLow != reply.IsLow))
+        var isUnchanged = _diskSpace is { } stored && stored.Free == reply.Free && stored.IsLow == reply.IsLow;
+        if (reply.Free >= 0 && !isUnchanged)
         {
             Volatile.Write(ref _diskSpace, new PeerDiskSpace(reply.Free, reply.IsLow));
         }

@@ -2,7 +2,6 @@ using System.Net;
 using DotNext.IO;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
@@ -10,11 +9,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// A cluster member as the Raft library sees it: this node itself, or a remote node behind a link. It turns the
-/// library's calls into requests, and tracks the member's match index and health. A round is one pass of the library's
-/// replication to all voters; learners are fed outside the rounds. PeerMember.Appends.cs sends the single requests.
-/// Each carries <c>state</c>, this node's state hash, which the member compares with its own.
+/// A cluster member as the Raft library (DotNext) sees it: this node itself, or a remote node behind a link. It turns
+/// the library's calls into requests, and tracks the member's match index and health.
 /// </summary>
+/// <param name="member">Its name and addresses.</param>
+/// <param name="link">The connections to it; null for this node itself.</param>
+/// <param name="currentTerm">Returns this node's term.</param>
+/// <param name="state">Returns this node's state hash, which the member compares with its own.</param>
+/// <param name="options">The settings.</param>
+/// <param name="time">The clock.</param>
+/// <remarks>
+/// This part implements the library's interface. A round is one pass of the library's replication to all voters.
+/// PeerMember.Replication.cs sends the entries of a round, and PeerMember.Appends.cs each single request.
+/// </remarks>
 internal sealed partial class PeerMember(
     Member member,
     IPeerLink? link,
@@ -31,11 +38,8 @@ internal sealed partial class PeerMember(
     private readonly AsyncLock _voting = new();
 
     // The library's position in replicating to this member. Its NextIndex is where the next round starts.
-    private IRaftClusterMember.ReplicationState _state;
+    private IRaftClusterMember.ReplicationState _libraryProgress;
     private RaftNode? _node;
-
-    // For a learner: the last entry that it is thought to have, and the term in which that was learned.
-    private (long Term, long Index) _feeding;
 
     // The timestamp of the last contact; 0 for never.
     private long _contactAt;
@@ -72,7 +76,7 @@ internal sealed partial class PeerMember(
 
     public ClusterMemberStatus Status => _status;
 
-    ref IRaftClusterMember.ReplicationState IRaftClusterMember.State => ref _state;
+    ref IRaftClusterMember.ReplicationState IRaftClusterMember.State => ref _libraryProgress;
 
     /// <summary>The time since it last responded; null for never.</summary>
     public TimeSpan? LastContact
@@ -98,6 +102,7 @@ internal sealed partial class PeerMember(
     /// </summary>
     public RecoveryStage Recovery { get; private set; }
 
+    /// <summary>Called when the member is added to the library's list of voters.</summary>
     public void Attach(RaftNode to) => _node = to;
 
     public void Contacted() => Volatile.Write(ref _contactAt, time.GetTimestamp());
@@ -157,6 +162,7 @@ internal sealed partial class PeerMember(
             }
         );
 
+    /// <summary>Called in each round, with the entries that the library thinks the member lacks.</summary>
     Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
         long term,
         TList entries,
@@ -171,10 +177,14 @@ internal sealed partial class PeerMember(
 
         // The library also replicates to this node itself, whose log has the entries already.
         return _remote
-            ? SendAsync(term, range, prevLogIndex, prevLogTerm, commitIndex, isRound: true, token)
+            ? SendEntriesAsync(term, range, prevLogIndex, prevLogTerm, commitIndex, isRound: true, token)
             : Task.FromResult(Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last));
     }
 
+    /// <summary>
+    /// Called instead when those entries were compacted. The library's snapshot is only a marker with an index and a
+    /// term; the real one is sent in the background.
+    /// </summary>
     Task<Result<HeartbeatResult>> IRaftClusterMember.InstallSnapshotAsync(
         long term,
         IRaftLogEntry snapshot,
@@ -212,231 +222,6 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// Sends a learner, which the library does not know, its missing entries or a heartbeat. Only committed entries are
-    /// sent.
-    /// </summary>
-    /// <param name="term">The term in which this node leads.</param>
-    /// <param name="log">This node's log.</param>
-    /// <param name="committed">The last index to send.</param>
-    /// <param name="token">Cancels the call.</param>
-    /// <returns>The learner's progress.</returns>
-    /// <exception cref="MemberUnavailableException">It gave no response, or this node leads no more.</exception>
-    public async Task<LearnerProgress> FeedAsync(long term, IRaftLog log, long committed, CancellationToken token)
-    {
-        // Continue after the entry that the learner is thought to have. In a new term, assume that it is up to date.
-        var previous = _feeding.Term == term ? _feeding.Index : committed;
-
-        // The floor is the entry before the log's first. Only its term is known. A learner below it needs a snapshot.
-        var floor = log.FirstIndex - 1;
-        if (previous < floor || log.TermAt(previous) is not { } previousTerm)
-        {
-            if (log.TermAt(floor) is not { } floorTerm)
-            {
-                return LearnerProgress.Behind; // The log was compacted further between the two reads.
-            }
-
-            var probe = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
-                .ConfigureAwait(false);
-            var hasFloor = probe.Value == HeartbeatResult.Replicated;
-
-            // With an index below the floor, the next call takes this branch again, and repeats the probe.
-            _feeding = (term, hasFloor ? floor : floor - 1);
-            return hasFloor ? LearnerProgress.Behind : LearnerProgress.Waiting;
-        }
-
-        var last = Math.Max(previous, committed);
-        var range = new EntryRange(log, previous + 1, last);
-        var sent = await SendAsync(term, range, previous, previousTerm, committed, isRound: false, token)
-            .ConfigureAwait(false);
-        var isAccepted = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
-        // After a rejection, go back by one entry, or to the learner's last entry if that is earlier still.
-        _feeding = (term, isAccepted ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
-        return isAccepted ? LearnerProgress.CaughtUp : LearnerProgress.Behind;
-    }
-
-    /// <summary>
-    /// Handles a member whose next entry was compacted. A heartbeat checks whether it now has <paramref name="index"/>,
-    /// the entry before the log's first. If not, a snapshot is sent in the background. The result is at best
-    /// <c>Replicated</c>, which commits nothing: the library counts only <c>ReplicatedWithLeaderTerm</c>.
-    /// </summary>
-    private async Task<Result<HeartbeatResult>> ProbeOrSendSnapshotAsync(
-        long term,
-        long index,
-        long indexTerm,
-        bool isRound,
-        CancellationToken token
-    )
-    {
-        ThrowIfDeposed(term);
-        var request = new AppendRequest(term, index, indexTerm, Committed: index, State: state(), Entries: []);
-        var reply = await AppendAsync(request, token).ConfigureAwait(false);
-        var result = (HeartbeatResult)reply.Response;
-        if (result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
-        {
-            RaiseMatch(term, index, reply);
-            result = HeartbeatResult.Replicated;
-        }
-        else if (reply.Term <= term)
-        {
-            // The member accepts this leader's term but lacks the entry, so only a snapshot can help.
-            _match.Forget(term);
-            Snapshots!.StartIfIdle(term);
-#if CHAOS
-            if (StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot))
-            {
-                result = HeartbeatResult.ReplicatedWithLeaderTerm;
-            }
-#endif
-        }
-
-        ThrowIfTermUnknown(reply, isRound, next: result == HeartbeatResult.Replicated ? index + 1 : _state.NextIndex);
-        return new Result<HeartbeatResult> { Term = reply.Term, Value = result };
-    }
-
-    /// <summary>
-    /// Sends a round's entries in chunks, each with its own timeout. It reports success only when all have arrived,
-    /// because the library treats the responses of a round as equal.
-    /// </summary>
-    private async Task<Result<ReplicationStatus>> SendAsync(
-        long term,
-        EntryRange range,
-        long previousIndex,
-        long previousTerm,
-        long committed,
-        bool isRound,
-        CancellationToken token
-    )
-    {
-        // Entries that arrived in this term stay there, so an interrupted round resumes at the match index.
-        var match = MatchIndex(term);
-        if (match > previousIndex && match <= range.Last && range.Log.TermAt(match) is { } matchTerm)
-        {
-            previousIndex = match;
-            previousTerm = matchTerm;
-        }
-
-        // Each pass sends the chunk after previousIndex. A rejection may move that index back, but only once.
-        var hasBackedUp = false;
-        var wasCalled = false;
-        while (true)
-        {
-            var first = previousIndex + 1;
-            var entries = first <= range.Last ? range.Log.Read(first, range.Last, options.MaximumChunkBytes) : [];
-            // Check after reading: the entries may be a newer leader's, and must not be sent under the old term.
-            ThrowIfDeposed(term);
-            if (entries.Count == 0 && first <= range.Last)
-            {
-                // The entries were compacted meanwhile; the next round detects that. The library takes any result as
-                // proof that the member follows this leader. So throw, unless the member has responded and knows its
-                // term.
-                return wasCalled && Recovery != RecoveryStage.TermUnknown
-                    ? Reply(term, HeartbeatResult.Rejected, previousIndex)
-                    : throw new MemberUnavailableException(this, "what it lacks was cut from the log meanwhile");
-            }
-
-            var request = new AppendRequest(term, previousIndex, previousTerm, committed, state(), entries);
-            var reply = await AppendAsync(request, token).ConfigureAwait(false);
-            wasCalled = true;
-            if (reply.Response is (byte)HeartbeatResult.Rejected or (byte)HeartbeatResult.UnsupportedVersion)
-            {
-#if CHAOS
-                if (
-                    StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot)
-                    && reply.Term <= term
-                    && range.Log.TermAt(reply.LastIndex) is null
-                )
-                {
-                    // QuorumRules would correct the library's count from the match indexes, so the mutant falsifies
-                    // those too.
-                    Snapshots!.StartIfIdle(term);
-                    RaiseMatch(term, range.Last, reply);
-                    return Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last);
-                }
-
-#endif
-                // The member may have lost entries: its disk was lost or its log set aside.
-                _match.Forget(term);
-                if (
-                    !hasBackedUp
-                    && reply.Term <= term
-                    && reply.LastIndex < previousIndex
-                    && range.Log.TermAt(reply.LastIndex) is { } lastTerm
-                )
-                {
-                    // The member accepts this term, and its log is merely shorter, as it is after each election. Retry
-                    // from its last entry at once. Reporting the rejection would end the round, and the next one waits
-                    // for a heartbeat interval, or for a member that hangs.
-                    previousIndex = reply.LastIndex;
-                    previousTerm = lastTerm;
-                    hasBackedUp = true;
-                    continue;
-                }
-
-                // The next round starts one entry earlier, or after the member's last entry if that is earlier still.
-                ThrowIfTermUnknown(reply, isRound, next: Math.Max(1, Math.Min(previousIndex, reply.LastIndex + 1)));
-                return Reply(reply.Term, (HeartbeatResult)reply.Response, reply.LastIndex);
-            }
-
-            // The member has stored the chunk.
-            if (entries.Count > 0)
-            {
-                previousIndex = entries[^1].Index;
-                previousTerm = entries[^1].Term;
-            }
-
-            RaiseMatch(term, previousIndex, reply);
-
-            // Remember what the member must still have after a restart, so that a rollback of its disk is detected.
-            Watermark.Raise(term, Math.Min(previousIndex, committed));
-            if (previousIndex >= range.Last)
-            {
-                ThrowIfTermUnknown(reply, isRound, next: previousIndex + 1);
-
-                // Only an entry of the leader's own term may be committed by counting replicas. Decide that here,
-                // because the library's check on the member remembers an earlier request's result.
-                var result =
-                    previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
-                return Reply(reply.Term, result, previousIndex);
-            }
-        }
-    }
-
-    private void ThrowIfDeposed(long term)
-    {
-        if (currentTerm() != term)
-        {
-            throw new MemberUnavailableException(this, "this node leads no more");
-        }
-    }
-
-    /// <summary>
-    /// Keeps the library from counting the response of a member that has lost its term. Such a member receives entries,
-    /// but may have promised a later leader to reject them. The library counts any response as a confirmation of this
-    /// leader, so this throws instead, after setting the index at which the next round starts.
-    /// </summary>
-    private void ThrowIfTermUnknown(in AppendReply reply, bool isRound, long next)
-    {
-        if (isRound && reply.Recovery == RecoveryStage.TermUnknown)
-        {
-            _state.NextIndex = next;
-            throw new MemberUnavailableException(this, "it lost its term, and does not count yet");
-        }
-    }
-
-    /// <summary>Raises the match index, unless the member has lost its term and must not count for commits.</summary>
-    private void RaiseMatch(long term, long index, in AppendReply reply)
-    {
-        if (reply.Recovery == RecoveryStage.TermUnknown)
-        {
-            _match.Forget(term);
-        }
-        else if (_match.Raise(term, index))
-        {
-            Matched?.Invoke();
-        }
-    }
-
-    /// <summary>
     /// Sends a request, and records whether the member responded. With <c>isTimed</c>, which is for heartbeats and
     /// pre-votes, it also records the round-trip time.
     /// </summary>
@@ -453,7 +238,7 @@ internal sealed partial class PeerMember(
         {
             var reply = await call(request, token).ConfigureAwait(false);
 
-            // Pre-votes are rare, so RoundTripWatch counts them only if several samples in a row are slow.
+            // Heartbeats are the usual samples. A pre-vote counts only if several samples in a row are slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
             Contacted();
             SetStatus(ClusterMemberStatus.Available);

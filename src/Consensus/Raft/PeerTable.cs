@@ -67,16 +67,19 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     public (string Node, PeerDiskSpace Room)? DiskSpaceOfMajority()
     {
         var voters = Voters;
+        var largestMinority = (voters.Length - 1) / 2;
         (string Node, PeerDiskSpace Room)? found = null;
         foreach (var voter in voters)
         {
-            // Skip the fullest disks, as long as they are a minority: commits do not need them.
-            // The largest minority has (n - 1) / 2 voters. With 1, 5 and 9 GB free, the result is the voter with 5 GB.
-            if (
-                voter.DiskSpace is { } space
-                && CountWithAtMost(space) > (voters.Length - 1) / 2
-                && (found is null || HasLess(space, found.Value.Room))
-            )
+            if (voter.DiskSpace is not { } space)
+            {
+                continue;
+            }
+
+            // Skip the fullest disks, as long as they are a minority: commits do not need them. With 1, 5 and 9 GB
+            // free, the result is the voter with 5 GB.
+            var isNeededForMajority = CountWithAtMost(space) > largestMinority;
+            if (isNeededForMajority && (found is null || HasLess(space, found.Value.Room)))
             {
                 found = (voter.Member.Id, space);
             }
@@ -110,9 +113,9 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             )
             .ToArray();
         return new Peers(
-            [.. all.Select(one => one.Peer)],
-            [.. all.Where(one => one.IsVoter).Select(one => one.Peer)],
-            all.Select(one => one.Peer).FirstOrDefault(peer => !peer.IsRemote)
+            [.. all.Select(member => member.Peer)],
+            [.. all.Where(member => member.IsVoter).Select(member => member.Peer)],
+            all.Select(member => member.Peer).FirstOrDefault(peer => !peer.IsRemote)
         );
     }
 

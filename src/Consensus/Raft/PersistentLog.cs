@@ -18,7 +18,15 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// implements it again. Nothing of that base class is used, so its constructor, which creates files and threads, never
 /// runs.
 /// </summary>
-/// <remarks>DotNext is "the library" below, and its <c>IAuditTrail</c> is the log.</remarks>
+/// <remarks>
+/// DotNext is "the library" below, and its <c>IAuditTrail</c> is the log. The library calls these methods on each role:
+/// <code>
+/// a voter       UpdateTermAsync, IsVotedFor, UpdateVotedForAsync
+/// a candidate   IncrementTermAsync; and when it has won, AppendAsync with an empty entry
+/// a leader      AppendAsync with one entry, ReadAsync for each follower, CommitAsync
+/// a follower    AppendAsync with the leader's entries, CommitAsync
+/// </code>
+/// </remarks>
 internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 {
     // Serializes changes of the term and the vote, and a leader's appends, which must check the term.
@@ -174,12 +182,13 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         // If a suitable candidate has brought the new term, the library will store the vote for it next. So save both
         // in one disk write. Should the library reject the candidate after all, the stored vote is merely unused.
-        RaiseTerm(
-            term,
-            vote: _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last)
-                ? request.Candidate
-                : []
-        );
+        byte[] vote = [];
+        if (_candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last))
+        {
+            vote = request.Candidate;
+        }
+
+        RaiseTerm(term, vote);
         return ValueTask.CompletedTask;
     }
 

@@ -14,10 +14,10 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
     // Reports a round trip to the metrics; null if there are none.
-    private readonly Action<TimeSpan>? _measured = options.Measures.RoundTripsOf?.Invoke(member);
+    private readonly Action<TimeSpan>? _reportToMetrics = options.Measures.RoundTripsOf?.Invoke(member);
 
     // How many round trips in a row took more than half of the election timeout.
-    private int _slow;
+    private int _slowInARow;
     private long? _warnedAt;
 
     /// <summary>The recent round trips.</summary>
@@ -30,14 +30,15 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     /// </param>
     public void Add(TimeSpan took, bool isUsual)
     {
-        _slow = took > options.ElectionTimeout / 2 ? _slow + 1 : 0;
-        if (isUsual || _slow >= SlowInARow)
+        _slowInARow = took > options.ElectionTimeout / 2 ? _slowInARow + 1 : 0;
+        var staysSlow = _slowInARow >= SlowInARow;
+        if (isUsual || staysSlow)
         {
             Recent.Add(took);
-            _measured?.Invoke(took);
+            _reportToMetrics?.Invoke(took);
         }
 
-        if (_slow >= SlowInARow && (_warnedAt is not { } at || time.GetElapsedTime(at) >= _betweenWarnings))
+        if (staysSlow && (_warnedAt is not { } warnedAt || time.GetElapsedTime(warnedAt) >= _betweenWarnings))
         {
             _warnedAt = time.GetTimestamp();
             var trip = (long)took.TotalMilliseconds;

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Reads;
 /// </summary>
 internal sealed class ClusterReadIndex(
     ConsensusOptions options,
-    KnownLeader known,
+    KnownLeader knownLeader,
     LeaderReadIndex leaderIndex,
     FollowerReadIndex followerIndex,
     TimeProvider time
@@ -23,7 +23,7 @@ internal sealed class ClusterReadIndex(
         {
             try
             {
-                var leader = await known.Watch.WaitAsync(cancellation).ConfigureAwait(false);
+                var leader = await knownLeader.Watch.WaitAsync(cancellation).ConfigureAwait(false);
                 var startedAt = time.GetTimestamp();
                 var index =
                     leader.Id == options.Self.Id
@@ -35,7 +35,7 @@ internal sealed class ClusterReadIndex(
                 }
 
                 // That node no longer leads, or did not respond. Retry at the next leader, or after one heartbeat.
-                await known
+                await knownLeader
                     .Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation)
                     .ConfigureAwait(false);
             }

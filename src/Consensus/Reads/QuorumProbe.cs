@@ -34,14 +34,16 @@ internal sealed class QuorumProbe(
     {
         var term = raft.Term;
         var members = configurations.Newest(log);
-        // The probe needs a committed configuration, a commit in this term, and enough nearby voters. Before such a
-        // commit, a new leader's commit index may lag behind its predecessor's.
-        if (
-            members.Index > committed
-            || log.TermAt(committed) != term
-            || !raft.IsLeading
-            || Choose(members.Configuration, term, committed) is not { } chosen
-        )
+
+        // The probe needs a committed configuration, and a commit in this term. Before such a commit, a new leader's
+        // commit index may lag behind its predecessor's.
+        var isConfigurationCommitted = members.Index <= committed;
+        if (!isConfigurationCommitted || log.TermAt(committed) != term || !raft.IsLeading)
+        {
+            return false;
+        }
+
+        if (ChooseNearestVoters(members.Configuration, term, committed) is not { } chosen)
         {
             return false;
         }
@@ -52,6 +54,8 @@ internal sealed class QuorumProbe(
             var probing = chosen is [var one]
                 ? ProbeAsync(one, term, committed)
                 : ProbeAllAsync(chosen, term, committed);
+
+            // Wait without throwing. A timeout or an error fails the probe, like a voter that does not follow.
             await ((Task)probing.WaitAsync(_limit, time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (probing is not { IsCompletedSuccessfully: true, Result: true })
             {
@@ -59,8 +63,8 @@ internal sealed class QuorumProbe(
             }
         }
 
-        // Check that the configuration is unchanged. A majority from two changes ago need not overlap with a current
-        // one.
+        // The responses prove nothing if the term or the members have changed meanwhile: those who responded may no
+        // longer be a majority.
         return raft.Term == term && configurations.Newest(log).Index == members.Index;
     }
 
@@ -84,7 +88,7 @@ internal sealed class QuorumProbe(
     }
 
     /// <summary>The other voters of a majority; null when too few are near, idle and up to date.</summary>
-    private PeerMember[]? Choose(ClusterConfiguration configuration, long term, long committed)
+    private PeerMember[]? ChooseNearestVoters(ClusterConfiguration configuration, long term, long committed)
     {
         if (configuration.Find(self) is not { IsVoter: true })
         {

@@ -94,15 +94,15 @@ internal sealed partial class LogCompactor(
     {
         machine.Flush();
         var persisted = machine.Persisted;
-        // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, unless the disk is low.
-        // Also keep all entries after the oldest snapshot that is being sent, whose index is snapshots.Lowest.
-        var firstRetained = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        var dropBefore = Math.Min(
-            persisted.Index + 1,
-            Math.Min(firstRetained, (snapshots.Lowest + 1) ?? long.MaxValue)
-        );
-        var before = log.FirstIndex;
-        if (dropBefore > before)
+
+        // Three limits apply. Entries that are not in the flushed rows stay. A tail stays for lagging followers, unless
+        // the disk is low. And the entries after a snapshot that is being sent stay, because its receiver needs them.
+        var firstNotFlushed = persisted.Index + 1;
+        var firstOfTail = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
+        var firstAfterSentSnapshot = (snapshots.Lowest + 1) ?? long.MaxValue;
+        var dropBefore = Math.Min(firstNotFlushed, Math.Min(firstOfTail, firstAfterSentSnapshot));
+        var firstIndex = log.FirstIndex;
+        if (dropBefore > firstIndex)
         {
             // The entries may include lists of members, and the last of those must outlive them.
             configurations.BeforeCompaction(log, dropBefore - 1);
@@ -112,7 +112,7 @@ internal sealed partial class LogCompactor(
         _snapshotIndex = persisted.Index;
         _snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
-        Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(dropBefore, before), log.LastIndex);
+        Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(dropBefore, firstIndex), log.LastIndex);
     }
 
     private static partial class Log

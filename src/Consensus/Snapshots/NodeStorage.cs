@@ -131,32 +131,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             // This has no effect if the folder has a configuration already.
             configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = configurations.Last!.Configuration.Members.Length > 1;
-            // Record why this node may lack data that it once acknowledged: an empty folder, an operator's request, or
-            // a missing log.
-            if (folders.WasEmpty && hasOthers)
-            {
-                folders.BeginNew();
-            }
-            else if (rebuild && hasOthers)
-            {
-                folders.BeginRebuild("an operator asked for it");
-            }
-            else if (folders.LacksLog)
-            {
-                if (!hasOthers)
-                {
-                    // A single node has no other node to get the lost entries from.
-                    throw new LogGoneException(data);
-                }
-
-                folders.BeginWithoutLog(LogGoneException.Describe(data));
-            }
-            else if (folders.HasLogAgain())
-            {
-                // The original log is back, as when its disk was not mounted at the last start.
-                folders.EndWithoutLog();
-                warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
-            }
+            RecordPossibleLoss(folders, data, isRebuildRequested: rebuild, hasOthers, warn);
 
             // At most two attempts: if the first finds damage, the second sets the data aside and opens empty stores.
             for (var mayRebuild = hasOthers; ; mayRebuild = false)
@@ -176,7 +151,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
                 try
                 {
-                    return await OpenAsync(folders, configurations, logFolder, options, stop, mayRebuild)
+                    return await OpenStoresAsync(folders, configurations, logFolder, options, stop, mayRebuild)
                         .ConfigureAwait(false);
                 }
                 catch (DamageException damage)
@@ -258,10 +233,48 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     }
 
     /// <summary>
+    /// Records on disk why this node may lack data that it once acknowledged: an empty folder, an operator's request,
+    /// or a missing log. <paramref name="hasOthers"/> says whether there are other members to get that data from.
+    /// </summary>
+    private static void RecordPossibleLoss(
+        StoreFolders folders,
+        string data,
+        bool isRebuildRequested,
+        bool hasOthers,
+        Action<string>? warn
+    )
+    {
+        if (folders.WasEmpty && hasOthers)
+        {
+            folders.BeginNew();
+        }
+        else if (isRebuildRequested && hasOthers)
+        {
+            folders.BeginRebuild("an operator asked for it");
+        }
+        else if (folders.LacksLog)
+        {
+            if (!hasOthers)
+            {
+                // A single node has no other node to get the lost entries from.
+                throw new LogGoneException(data);
+            }
+
+            folders.BeginWithoutLog(LogGoneException.Describe(data));
+        }
+        else if (folders.HasLogAgain())
+        {
+            // The original log is back, as when its disk was not mounted at the last start.
+            folders.EndWithoutLog();
+            warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
+        }
+    }
+
+    /// <summary>
     /// Makes one attempt to open the stores. With <paramref name="mayRebuild"/>, damage throws a <see
     /// cref="DamageException"/> instead of ending the process.
     /// </summary>
-    private static async Task<NodeStorage> OpenAsync(
+    private static async Task<NodeStorage> OpenStoresAsync(
         StoreFolders folders,
         ConfigurationStore configurations,
         string logFolder,
@@ -397,32 +410,12 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term).ConfigureAwait(false);
         }
 
-        // The last applied entry must be in the log, or directly before its first entry.
-        var applied = rows.Applied;
-        string? error = null;
-        if (
-            applied.Index > log.LastIndex
-            || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term)
-        )
-        {
-            error =
-                $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, "
-                + $"which ends at entry {log.LastIndex}, "
-                + "does not have it: one of the two is not this node's, or lost its end";
-        }
-        else if (applied.Index < log.FirstIndex - 1)
-        {
-            error =
-                $"the rows stand at entry {applied.Index}, "
-                + $"and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
-        }
-
-        if (error is null)
+        if (FindMismatch(rows.Applied, log) is not { } mismatch)
         {
             return;
         }
 
-        error = $"{folders.Current}: {error}";
+        var error = $"{folders.Current}: {mismatch}";
         if (mayRebuild)
         {
             throw new DamageException(error);
@@ -430,6 +423,29 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
         stop(ExitCode.Corrupt, error);
         throw new LogFailedException(ExitCode.Corrupt, error);
+    }
+
+    /// <summary>Checks that the last applied entry is in the log, or directly before its first entry.</summary>
+    /// <returns>Why the rows and the log don't belong together; null if they do.</returns>
+    private static string? FindMismatch(AppliedPosition applied, SegmentedLog log)
+    {
+        var logLacksEntry =
+            applied.Index > log.LastIndex
+            || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term);
+        if (logLacksEntry)
+        {
+            return $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, "
+                + $"which ends at entry {log.LastIndex}, "
+                + "does not have it: one of the two is not this node's, or lost its end";
+        }
+
+        if (applied.Index < log.FirstIndex - 1)
+        {
+            return $"the rows stand at entry {applied.Index}, "
+                + $"and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
+        }
+
+        return null;
     }
 
     /// <summary>The local data is damaged, and can be rebuilt from the other nodes.</summary>

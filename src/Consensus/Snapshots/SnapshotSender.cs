@@ -55,10 +55,10 @@ internal sealed partial class SnapshotSender(
     private CachedSnapshot? _resumable;
 
     // 1 while a transfer runs, and otherwise 0.
-    private int _running;
+    private int _isRunning;
 
     // How long after the timestamp _endedAt no transfer may start; zero unless the last one failed.
-    private TimeSpan _pause;
+    private TimeSpan _retryPause;
     private long _endedAt;
 
     /// <summary>The progress of the transfer; null when nothing is being sent.</summary>
@@ -69,8 +69,8 @@ internal sealed partial class SnapshotSender(
     {
         if (
             _disposing.IsCancellationRequested
-            || (_pause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _pause)
-            || Interlocked.Exchange(ref _running, 1) != 0
+            || IsPausedAfterFailure()
+            || Interlocked.Exchange(ref _isRunning, 1) != 0
         )
         {
             return;
@@ -86,6 +86,9 @@ internal sealed partial class SnapshotSender(
     /// <inheritdoc/>
     public void Dispose() => _disposing.Cancel();
 
+    private bool IsPausedAfterFailure() => _retryPause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _retryPause;
+
+    /// <summary>Makes one transfer. Each kind of failure sets its own pause before the next attempt.</summary>
     private async Task RunAsync(long term)
     {
         var startedAt = time.GetTimestamp();
@@ -98,7 +101,7 @@ internal sealed partial class SnapshotSender(
             {
                 await SendAsync(copy, term, _disposing.Token).ConfigureAwait(false);
                 _resumable = null;
-                _pause = TimeSpan.Zero;
+                _retryPause = TimeSpan.Zero;
             }
             finally
             {
@@ -113,7 +116,7 @@ internal sealed partial class SnapshotSender(
             cache.Expire(_resumable!);
             var cooldown = time.GetElapsedTime(startedAt) * 10;
             _resumable = null;
-            _pause = cooldown > _maxPause ? cooldown : _maxPause;
+            _retryPause = cooldown > _maxPause ? cooldown : _maxPause;
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
@@ -121,16 +124,16 @@ internal sealed partial class SnapshotSender(
         {
             // Retry soon after a first failure, or after a broken connection that had made progress. Otherwise back
             // off.
-            var retriesSoon =
-                _pause == TimeSpan.Zero || (Progress is { Sent: > 0 } && broken is PeerUnavailableException);
-            _pause = retriesSoon ? _firstPause : Backoff.Next(_pause, _maxPause);
+            var isFirstFailure = _retryPause == TimeSpan.Zero;
+            var retriesSoon = isFirstFailure || (Progress is { Sent: > 0 } && broken is PeerUnavailableException);
+            _retryPause = retriesSoon ? _firstPause : Backoff.Next(_retryPause, _maxPause);
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
         catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
         {
             // This node has no space for a copy. Its rows are intact, so it only tries again later.
-            _pause = _maxPause;
+            _retryPause = _maxPause;
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
@@ -152,7 +155,7 @@ internal sealed partial class SnapshotSender(
         {
             Progress = null;
             _endedAt = time.GetTimestamp();
-            Volatile.Write(ref _running, 0);
+            Volatile.Write(ref _isRunning, 0);
         }
     }
 
@@ -165,7 +168,7 @@ internal sealed partial class SnapshotSender(
         var total = manifest.Bytes;
         var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token)
             .ConfigureAwait(false);
-        Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, Sent(manifest, reply));
+        Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, BytesReceived(manifest, reply));
         while (reply.Response == SnapshotResponse.Continue)
         {
             reply = await SendFileAsync(copy, reply, term, token).ConfigureAwait(false);
@@ -213,39 +216,50 @@ internal sealed partial class SnapshotSender(
     )
     {
         var manifest = copy.Manifest;
-        var number = requested.File;
+        var fileNumber = requested.File;
         if (
-            number < 0
-            || number >= manifest.Files.Length
+            fileNumber < 0
+            || fileNumber >= manifest.Files.Length
             || requested.Offset < 0
-            || requested.Offset > manifest.Files[number].Length
+            || requested.Offset > manifest.Files[fileNumber].Length
         )
         {
             throw new SnapshotRejectedException(
-                $"{to.Id} wants byte {requested.Offset} of file {number}, which the snapshot has not"
+                $"{to.Id} wants byte {requested.Offset} of file {fileNumber}, which the snapshot has not"
             );
         }
 
-        using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[number].Name));
-        while (requested.Response == SnapshotResponse.Continue && requested.File == number)
+        using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[fileNumber].Name));
+        while (requested.Response == SnapshotResponse.Continue && requested.File == fileNumber)
         {
-            var length = (int)Math.Min(ChunkBytes, manifest.Files[number].Length - requested.Offset);
+            var length = (int)Math.Min(ChunkBytes, manifest.Files[fileNumber].Length - requested.Offset);
             await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
             requested = await CallAsync(
-                    Chunk(file, manifest.Id, number, requested.Offset, length, term),
+                    ReadChunkFrame(file, manifest.Id, fileNumber, requested.Offset, length, term),
                     term,
                     _chunkLimit,
                     token
                 )
                 .ConfigureAwait(false);
             measures.SnapshotBytesSent.Add(length);
-            Progress = new SnapshotProgress(manifest.Position.Index, Sent(manifest, requested), manifest.Bytes);
+            Progress = new SnapshotProgress(
+                manifest.Position.Index,
+                BytesReceived(manifest, requested),
+                manifest.Bytes
+            );
         }
 
         return requested;
     }
 
-    private static byte[] Chunk(SafeFileHandle file, UInt128 id, int number, long offset, int length, long term)
+    private static byte[] ReadChunkFrame(
+        SafeFileHandle file,
+        UInt128 id,
+        int fileNumber,
+        long offset,
+        int length,
+        long term
+    )
     {
         var frame = Frame.ChunkFor(length, out var bytes);
         for (var read = 0; read < length; )
@@ -259,7 +273,7 @@ internal sealed partial class SnapshotSender(
             read += part;
         }
 
-        Frame.SealChunk(frame, term, id, number, offset);
+        Frame.SealChunk(frame, term, id, fileNumber, offset);
         return frame;
     }
 
@@ -281,7 +295,7 @@ internal sealed partial class SnapshotSender(
     }
 
     /// <summary>How many bytes of the snapshot the follower has, according to its reply.</summary>
-    private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) =>
+    private static long BytesReceived(SnapshotManifest manifest, in SnapshotReply reply) =>
         reply.Response == SnapshotResponse.Continue ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
 
     private sealed class SnapshotRejectedException(string message) : Exception(message)

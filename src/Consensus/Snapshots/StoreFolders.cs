@@ -15,9 +15,14 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// pointer names was left by a crash, and is removed at the next start.
 /// </summary>
 /// <remarks>
-/// The pointer is the file that names the folder in use. A rebuild refills a node that has lost data from the others.
-/// In any phase but None the node "does not count": it may have lost what it acknowledged, so it does not vote, except
-/// to bootstrap a new cluster. The phases are:
+/// A data folder may look like this. The pointer is the small file that names the folder in use.
+/// <code>
+/// store.current   the pointer: "store.2"        store.3, incoming   a snapshot being received, and its manifest
+/// store.2         the rows in use               copy.1              a snapshot being sent
+/// log             the Raft log and the vote     damaged.1           a damaged log that was set aside
+/// </code>
+/// A rebuild refills a node that has lost data from the others. In any phase but None the node "does not count": it may
+/// have lost what it acknowledged, so it does not vote, except to bootstrap a new cluster. The phases follow the cause:
 /// <code>
 /// damage        DamageRecorded (if found while running), Clearing (the log is set aside), CatchingUp, None
 /// missing log   WithoutLog, and None once the log is back or the node has caught up
@@ -40,7 +45,7 @@ internal sealed class StoreFolders
     private readonly Lock _pointerLock = new();
 
     // The names of replaced row folders that still have readers. It is also the lock for deleting row folders.
-    private readonly HashSet<string> _stillRead = [];
+    private readonly HashSet<string> _foldersWithReaders = [];
 
     private StoreFolders(IDisk disk, string data, StorePointer pointer)
     {
@@ -93,7 +98,7 @@ internal sealed class StoreFolders
         }
 
         folders.CleanRows();
-        foreach (var copy in folders.Names(CopyPrefix))
+        foreach (var copy in folders.FoldersStartingWith(CopyPrefix))
         {
             disk.DeleteFolder(Path.Combine(data, copy));
         }
@@ -189,7 +194,7 @@ internal sealed class StoreFolders
         // log that is set aside is its own, and stays.
         if (Pointer.Phase != RebuildPhase.Clearing)
         {
-            foreach (var earlier in Names(AsidePrefix))
+            foreach (var earlier in FoldersStartingWith(AsidePrefix))
             {
                 _disk.DeleteFolder(Path.Combine(_data, earlier));
             }
@@ -217,7 +222,7 @@ internal sealed class StoreFolders
         Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
 
         // BeginRebuild has removed older folders, so one that exists is from an interrupted run of this method.
-        var existing = Names(AsidePrefix).FirstOrDefault();
+        var existing = FoldersStartingWith(AsidePrefix).FirstOrDefault();
         var folder = Path.Combine(_data, existing ?? NextFreeName(AsidePrefix));
         var names = LogFolder.Segments(_disk, log);
         if (existing is not null || names.Count > 0)
@@ -293,13 +298,13 @@ internal sealed class StoreFolders
     /// <summary>Removes the row folders that are neither in use nor being received, except during a rebuild.</summary>
     public void CleanRows()
     {
-        lock (_stillRead)
+        lock (_foldersWithReaders)
         {
             // The second name is null while no snapshot is being received.
-            string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
+            string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _foldersWithReaders];
 
             // A node's first row folder has no number, so the prefix does not find it.
-            var rows = !Pointer.IsRebuilding ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
+            var rows = !Pointer.IsRebuilding ? FoldersStartingWith(StorePrefix).Append(StorePointer.First.Folder) : [];
             foreach (var name in rows.Where(name => !retained.Contains(name)))
             {
                 _disk.DeleteFolder(Path.Combine(_data, name));
@@ -319,15 +324,15 @@ internal sealed class StoreFolders
     public async Task RemoveWhenReleasedAsync(string folder, Task released)
     {
         var name = Path.GetFileName(folder);
-        lock (_stillRead)
+        lock (_foldersWithReaders)
         {
-            _stillRead.Add(name);
+            _foldersWithReaders.Add(name);
         }
 
         await released.ConfigureAwait(false);
-        lock (_stillRead)
+        lock (_foldersWithReaders)
         {
-            _stillRead.Remove(name);
+            _foldersWithReaders.Remove(name);
             if (!Pointer.IsRebuilding)
             {
                 Remove(folder);
@@ -348,12 +353,12 @@ internal sealed class StoreFolders
         }
     }
 
-    private List<string> Names(string prefix) =>
+    private List<string> FoldersStartingWith(string prefix) =>
         [.. _disk.ListFolders(_data).Where(name => name.StartsWith(prefix, StringComparison.Ordinal))];
 
     private string NextFreeName(string prefix)
     {
-        var taken = Names(prefix).Append(Pointer.Folder).ToHashSet(StringComparer.Ordinal);
+        var taken = FoldersStartingWith(prefix).Append(Pointer.Folder).ToHashSet(StringComparer.Ordinal);
         var number = 1;
         while (taken.Contains(prefix + number.ToString(CultureInfo.InvariantCulture)))
         {

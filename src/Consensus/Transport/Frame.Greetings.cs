@@ -3,7 +3,9 @@ using System.Text;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <content>The two frames with which a connection begins.</content>
+// Frame encodes and decodes the messages between nodes. This part has the handshake: the caller sends a hello, and the
+// other node responds with a welcome. Newer releases append fields to both, and a reader skips what it does not know.
+// From the main part: Head allocates a frame with its length and kind, and Numbers builds one of 64-bit numbers.
 internal static partial class Frame
 {
     private const uint Magic = 0x31504352; // "RCP1"

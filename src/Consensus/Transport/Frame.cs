@@ -155,16 +155,19 @@ internal static partial class Frame
     {
         var reader = new FrameReader(body.Span);
         var reply = new AppendReply(reader.Int64(), reader.Int64(), (byte)reader.Int64());
-        return reader.Remaining == 0
-            ? reply
-            : reply with
-            {
-                Free = reader.Int64(),
-                IsLow = reader.Int64() != 0,
-                Clock = reader.Remaining > 0 ? reader.Int64() : 0,
-                Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
-                CannotConnectToLeader = reader.Remaining > 0 && reader.Int64() != 0,
-            };
+        if (reader.Remaining == 0)
+        {
+            return reply;
+        }
+
+        return reply with
+        {
+            Free = reader.Int64(),
+            IsLow = reader.Int64() != 0,
+            Clock = reader.Remaining > 0 ? reader.Int64() : 0,
+            Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
+            CannotConnectToLeader = reader.Remaining > 0 && reader.Int64() != 0,
+        };
     }
 
     /// <summary>Builds a frame whose body is a sequence of 64-bit numbers.</summary>

@@ -11,6 +11,10 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// How many committed entries precede the first write: exactly so many if the node knows that write, and at least so
 /// many if it knows no write. Otherwise 0.
 /// </param>
+/// <remarks>
+/// For example, A has writes from 10:00 to 11:00. B and C lose their disks, bootstrap a cluster again, and first write
+/// at 12:00. A then knows a write that is older than their first one, which is impossible within one history.
+/// </remarks>
 internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime, long EntriesBeforeFirstWrite = 0)
 {
     /// <summary>The <see cref="IClusterStatus.HistoryId"/> once it is final on the node; 0 before.</summary>

@@ -48,12 +48,12 @@ internal sealed partial class PeerConnection(
     private readonly SemaphoreSlim _callLock = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
 
-    // Guards _attempt, the latest attempt to connect, which all callers share.
-    private readonly Lock _connecting = new();
-    private Task _attempt = Task.CompletedTask;
+    // Guards the latest attempt to connect, which all callers share.
+    private readonly Lock _connectLock = new();
+    private Task _connectAttempt = Task.CompletedTask;
 
     // The buffer for responses, which each call reuses.
-    private byte[] _reply = new byte[256];
+    private byte[] _replyBuffer = new byte[256];
     private PeerSocket? _socket;
 
     // The timestamp at which the last attempt to connect failed; 0 if it did not.
@@ -92,7 +92,7 @@ internal sealed partial class PeerConnection(
                 var socket = Volatile.Read(ref _socket);
                 while (socket is null)
                 {
-                    await Connect().WaitAsync(expiry.Token).ConfigureAwait(false);
+                    await EnsureConnectingAsync().WaitAsync(expiry.Token).ConfigureAwait(false);
 
                     // The time for connecting does not count against the request.
                     expiry.CancelAfter(limit);
@@ -121,21 +121,14 @@ internal sealed partial class PeerConnection(
                     Close();
                 }
 
-                if (lost is OperationCanceledException && token.IsCancellationRequested)
+                var isCancelledByCaller = lost is OperationCanceledException && token.IsCancellationRequested;
+                if (isCancelledByCaller)
                 {
                     throw;
                 }
 
-                // A timeout or a broken connection. IsSent tells the caller whether the request may have been carried
-                // out.
-                if (
-                    lost
-                    is OperationCanceledException
-                        or SocketException
-                        or IOException
-                        or InvalidDataException
-                        or ObjectDisposedException
-                )
+                // IsSent tells the caller whether the request may have been carried out.
+                if (IsTimeoutOrBrokenConnection(lost))
                 {
                     var unavailable = lost as PeerUnavailableException ?? NoResponse(lost, limit);
                     unavailable.IsSent = sent;
@@ -173,7 +166,7 @@ internal sealed partial class PeerConnection(
             _callLock.Release();
         }
 
-        var attempt = Connect();
+        var attempt = EnsureConnectingAsync();
         await attempt.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         token.ThrowIfCancellationRequested();
         return attempt.IsCompletedSuccessfully;
@@ -185,6 +178,14 @@ internal sealed partial class PeerConnection(
         Close();
     }
 
+    private static bool IsTimeoutOrBrokenConnection(Exception thrown) =>
+        thrown
+            is OperationCanceledException
+                or SocketException
+                or IOException
+                or InvalidDataException
+                or ObjectDisposedException;
+
     private PeerUnavailableException NoResponse(Exception lost, TimeSpan limit)
     {
         var reason = lost is OperationCanceledException ? $"not within {limit.TotalMilliseconds:0} ms" : lost.Message;
@@ -192,24 +193,23 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>The running connection attempt, or a new one if there is no connection.</summary>
-    private Task Connect()
+    private Task EnsureConnectingAsync()
     {
-        lock (_connecting)
+        lock (_connectLock)
         {
-            if (_attempt.IsCompleted)
+            if (_connectAttempt.IsCompleted)
             {
-                _ = _attempt.Exception; // Observe the exception: the attempt may have had no waiter.
-                _attempt = Volatile.Read(ref _socket) is null ? ConnectAfterDelayAsync() : Task.CompletedTask;
+                _ = _connectAttempt.Exception; // Observe the exception: the attempt may have had no waiter.
+                _connectAttempt = Volatile.Read(ref _socket) is null ? ConnectAfterDelayAsync() : Task.CompletedTask;
             }
 
-            return _attempt;
+            return _connectAttempt;
         }
     }
 
     /// <summary>
-    /// Connects, with a pause after a failed attempt. A node that is down refuses at once, a busy leader calls it
-    /// thousands of times a second, and each failure costs more than an entry does. To the library, the pause looks
-    /// like a slow member.
+    /// Connects, but not sooner than <c>reconnectDelay</c> after a failed attempt. Without that pause, a busy leader
+    /// would try to connect to a node that is down thousands of times a second, which costs more than its writes do.
     /// </summary>
     private async Task ConnectAfterDelayAsync()
     {
@@ -258,53 +258,16 @@ internal sealed partial class PeerConnection(
                 await connecting.ProtectAsync(to, protection, token).ConfigureAwait(false);
             }
 
-            var hello = new Frame.HelloBody(
-                identity.Protocols,
-                identity.ClusterId,
-                channel,
-                clocks.Now,
-                identity.NodeId,
-                to.Id,
-                // The index of the newest configuration that this node knows.
-                identity.Configuration(),
-                identity.StateVersion,
-                identity.Lineage(),
-                // The testimony: how far this node has seen the other's log reach, by which that detects a rollback.
-                identity.Testify(to.Id)
-            );
+            var hello = CreateHello();
             var sentAt = clocks.Timestamp;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
-
-            // A rejection is logged once for each reason, unless it is transient: the other node is starting or
-            // stopping. If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
             if (kind != FrameKind.Welcome)
             {
-                var (removedBy, rejection) =
-                    kind == FrameKind.Removed ? Frame.ReadRemoved(body.Span) : (0, Encoding.UTF8.GetString(body.Span));
-                if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
-                {
-                    Log.Refused(logger, to.Id, to.Peer.ToString(), rejection);
-                    _lastRejection = rejection;
-                }
-
-                if (removedBy > 0)
-                {
-                    identity.Removed(removedBy, rejection);
-                }
-
-                throw new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
+                throw ReportRejection(kind, body.Span);
             }
 
-            _lastRejection = null;
-            var welcome = Frame.ReadWelcome(body.Span);
-            connecting.Lineage = welcome.Lineage;
-            // Report what the handshake has shown: a working address, the other node's wall clock and cluster time, and
-            // its testimony about this node's log.
-            host.RecordSuccess(connecting.Remote);
-            clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
-            identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
-            onWelcome(welcome);
+            AcceptWelcome(connecting, body.Span, sentAt);
             return connecting;
         }
         catch
@@ -315,6 +278,60 @@ internal sealed partial class PeerConnection(
         }
     }
 
+    private Frame.HelloBody CreateHello() =>
+        new(
+            identity.Protocols,
+            identity.ClusterId,
+            channel,
+            clocks.Now,
+            identity.NodeId,
+            to.Id,
+            // The index of the newest configuration that this node knows.
+            identity.Configuration(),
+            identity.StateVersion,
+            identity.Lineage(),
+            // The testimony: how far this node has seen the other's log reach, by which that detects a rollback.
+            identity.Testify(to.Id)
+        );
+
+    /// <summary>
+    /// Passes on what the handshake has shown: a working address, the other node's wall clock and cluster time, and its
+    /// testimony about this node's log. <paramref name="helloSentAt"/> is the timestamp of the hello.
+    /// </summary>
+    private void AcceptWelcome(PeerSocket socket, ReadOnlySpan<byte> body, long helloSentAt)
+    {
+        _lastRejection = null;
+        var welcome = Frame.ReadWelcome(body);
+        socket.Lineage = welcome.Lineage;
+        host.RecordSuccess(socket.Remote);
+        clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
+        identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
+        onWelcome(welcome);
+    }
+
+    /// <summary>Logs a rejected hello, reports a removal of this node, and returns the exception to throw.</summary>
+    private PeerUnavailableException ReportRejection(FrameKind kind, ReadOnlySpan<byte> body)
+    {
+        // If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
+        var (removedBy, rejection) =
+            kind == FrameKind.Removed ? Frame.ReadRemoved(body) : (0, Encoding.UTF8.GetString(body));
+
+        // Log each reason once, unless it is transient: the other node is starting or stopping.
+        if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
+        {
+            Log.Refused(logger, to.Id, to.Peer.ToString(), rejection);
+            _lastRejection = rejection;
+        }
+
+        if (removedBy > 0)
+        {
+            identity.Removed(removedBy, rejection);
+        }
+
+        return new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
+    }
+
+    /// <summary>Reads one frame. Its body is a slice of the reply buffer, and is valid until the next call.</summary>
     private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(
         PeerSocket from,
         CancellationToken token
@@ -324,29 +341,29 @@ internal sealed partial class PeerConnection(
         var received = 0;
         while (received < Frame.HeadLength)
         {
-            received += await ReceiveSomeAsync(from, _reply.AsMemory(received), token).ConfigureAwait(false);
+            received += await ReceiveSomeAsync(from, _replyBuffer.AsMemory(received), token).ConfigureAwait(false);
         }
 
         // The length in the head includes the byte of the kind, which follows it.
-        var length = BinaryPrimitives.ReadInt32LittleEndian(_reply) - 1;
+        var length = BinaryPrimitives.ReadInt32LittleEndian(_replyBuffer) - 1;
         if (length < 0 || length > Frame.MaximumLength)
         {
             throw new InvalidDataException($"a frame of {length} bytes, of at most {Frame.MaximumLength}");
         }
 
         var frameLength = Frame.HeadLength + length;
-        if (frameLength > _reply.Length)
+        if (frameLength > _replyBuffer.Length)
         {
-            Array.Resize(ref _reply, frameLength);
+            Array.Resize(ref _replyBuffer, frameLength);
         }
 
         while (received < frameLength)
         {
-            received += await ReceiveSomeAsync(from, _reply.AsMemory(received), token).ConfigureAwait(false);
+            received += await ReceiveSomeAsync(from, _replyBuffer.AsMemory(received), token).ConfigureAwait(false);
         }
 
         return received == frameLength
-            ? ((FrameKind)_reply[4], _reply.AsMemory(Frame.HeadLength, length))
+            ? ((FrameKind)_replyBuffer[4], _replyBuffer.AsMemory(Frame.HeadLength, length))
             : throw new InvalidDataException("more than one response to one request");
     }
 

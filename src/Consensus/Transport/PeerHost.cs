@@ -11,6 +11,10 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="address">The node's address.</param>
 /// <param name="resolve">Finds the addresses of a name.</param>
 /// <param name="time">The clock.</param>
+/// <remarks>
+/// There are two levels of fallback. Within one address, the IP addresses of its name are tried in turn. And a node may
+/// have an <see cref="Alternative"/> address, which is tried in turn with the configured one until that has worked.
+/// </remarks>
 internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[]>> resolve, TimeProvider time)
 {
     /// <summary>
@@ -26,11 +30,15 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     private long _lookupStartedAt;
 
     // The result of the last successful lookup; null before the first.
-    private volatile IPAddress[]? _known;
+    private volatile IPAddress[]? _lastAddresses;
 
     // The index of the IP address to try first: the one that worked last, or the one after a cancelled attempt.
-    private int _first;
+    private int _firstToTry;
+
+    // Whether the next attempt starts with the alternative.
     private volatile bool _prefersAlternative;
+
+    // Whether a handshake has ever succeeded at the configured address.
     private volatile bool _isConfiguredAddressConfirmed;
 
     // The remote endpoint of the last connection to the configured address. The alternative records its own.
@@ -45,13 +53,13 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// <summary>
     /// Records a successful handshake. After one at the configured address, the alternative is never tried again.
     /// </summary>
-    /// <param name="at">
+    /// <param name="remote">
     /// The remote end of that connection. Channels connect in parallel, so the order of attempts does not show which
     /// address worked.
     /// </param>
-    public void RecordSuccess(EndPoint at)
+    public void RecordSuccess(EndPoint remote)
     {
-        var isConfiguredAddress = at.Equals(_lastConnected);
+        var isConfiguredAddress = remote.Equals(_lastConnected);
         _prefersAlternative = !isConfiguredAddress;
         _isConfiguredAddressConfirmed |= isConfiguredAddress;
     }
@@ -70,32 +78,32 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </exception>
     public async ValueTask<Socket> ConnectAsync(CancellationToken token)
     {
-        if (Alternative is not { } other || _isConfiguredAddressConfirmed)
+        if (Alternative is not { } alternative || _isConfiguredAddressConfirmed)
         {
-            return await ConnectHereAsync(token).ConfigureAwait(false);
+            return await ConnectToOwnAddressAsync(token).ConfigureAwait(false);
         }
 
         var prefersAlternative = _prefersAlternative;
-        var first = prefersAlternative ? other : this;
-        var second = prefersAlternative ? this : other;
+        var first = prefersAlternative ? alternative : this;
+        var second = prefersAlternative ? this : alternative;
         try
         {
-            return await first.ConnectHereAsync(token).ConfigureAwait(false);
+            return await first.ConnectToOwnAddressAsync(token).ConfigureAwait(false);
         }
         catch (SocketException)
         {
             // Start with the second address next time.
-            _prefersAlternative = second == other;
-            return await second.ConnectHereAsync(token).ConfigureAwait(false);
+            _prefersAlternative = second == alternative;
+            return await second.ConnectToOwnAddressAsync(token).ConfigureAwait(false);
         }
     }
 
     /// <summary>Connects to this address, trying each IP address of a DNS name in turn.</summary>
-    private async ValueTask<Socket> ConnectHereAsync(CancellationToken token)
+    private async ValueTask<Socket> ConnectToOwnAddressAsync(CancellationToken token)
     {
-        var addresses = address.Ip is { } ip ? [ip] : await FindAsync(token).ConfigureAwait(false);
+        var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token).ConfigureAwait(false);
         SocketException? failed = null;
-        var first = Volatile.Read(ref _first);
+        var first = Volatile.Read(ref _firstToTry);
         for (var tried = 0; tried < addresses.Length; tried++)
         {
             var position = (first + tried) % addresses.Length;
@@ -104,7 +112,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             try
             {
                 await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token).ConfigureAwait(false);
-                Volatile.Write(ref _first, position);
+                Volatile.Write(ref _firstToTry, position);
                 _lastConnected = connecting.RemoteEndPoint;
                 return connecting;
             }
@@ -114,13 +122,16 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
                 if (lost is not SocketException unable)
                 {
                     // The attempt was cancelled, perhaps because this address hangs. Start with the next one next time.
-                    Volatile.Write(ref _first, position + 1);
+                    Volatile.Write(ref _firstToTry, position + 1);
                     throw;
                 }
 
                 // Prefer any other error to "connection refused", which callers take as proof that the process has
                 // ended.
-                failed = failed is null or { SocketErrorCode: SocketError.ConnectionRefused } ? unable : failed;
+                if (failed is null or { SocketErrorCode: SocketError.ConnectionRefused })
+                {
+                    failed = unable;
+                }
             }
         }
 
@@ -131,7 +142,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// Returns the IP addresses of the name. Concurrent callers share one lookup. They wait for its end only if there
     /// is no earlier result to fall back on.
     /// </summary>
-    private async ValueTask<IPAddress[]> FindAsync(CancellationToken token)
+    private async ValueTask<IPAddress[]> GetIpAddressesAsync(CancellationToken token)
     {
         Task<LookupResult> lookup;
         lock (_lookupLock)
@@ -145,7 +156,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             lookup = _lookup;
         }
 
-        if (_known is not { } known)
+        if (_lastAddresses is not { } lastAddresses)
         {
             var first = await lookup.WaitAsync(token).ConfigureAwait(false);
             return first.Addresses ?? throw first.Error!;
@@ -153,11 +164,12 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
 
         try
         {
-            return (await lookup.WaitAsync(LookupTimeout, time, token).ConfigureAwait(false)).Addresses ?? known;
+            return (await lookup.WaitAsync(LookupTimeout, time, token).ConfigureAwait(false)).Addresses
+                ?? lastAddresses;
         }
         catch (TimeoutException)
         {
-            return known;
+            return lastAddresses;
         }
     }
 
@@ -172,7 +184,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
                 return new(null, new SocketException((int)SocketError.HostNotFound));
             }
 
-            _known = found;
+            _lastAddresses = found;
             return new(found, null);
         }
         catch (SocketException none)

@@ -4,11 +4,16 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Consensus.Voting;
 
 /// <summary>
-/// Decides when a node stands for election, and how it responds to a candidate. When the leader is silent or gone, the
-/// voters try in a fixed order, one slot of time apart. A node first wins a pre-vote, which gives it the clearance to
-/// raise its term, and then collects votes. The Raft library stores the term and the vote.
-/// <para> The rules have no clock, tasks or sockets. The caller passes the time since the node's start and a view of
-/// the node, and carries out the returned steps, so a seed can replay any election. Not thread-safe. </para>
+/// Decides when a node stands for election; ElectionRules.Responses.cs decides how it responds to other candidates.
+/// A poll is one round of requests to the other voters. A campaign has these steps:
+/// <code>
+/// 1. Wait       The leader is silent or gone. The voters try in a fixed order (rank), one slot of time apart.
+/// 2. Pre-vote   A poll that changes nothing. Winning it gives a clearance: the permission to raise the term.
+/// 3. Vote       The Raft library raises the term, and calls back (BeginElection). The real votes are polled.
+/// 4. Count      The votes go to the library, which leads if they are a majority. After a loss, the node backs off.
+/// </code>
+/// The rules have no clock, tasks or sockets. The caller passes the time since the node's start and a view of the node,
+/// and carries out the returned steps, so a seed can replay any election. Not thread-safe.
 /// </summary>
 /// <param name="self">The node's name.</param>
 /// <param name="mode">Whether it stands automatically, or only when an operator requests it.</param>
@@ -19,7 +24,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// its disk. <c>Floor</c> is what other nodes' reports demand of a candidate. <c>LastContactAt</c> is when a leader was
 /// last heard: if it differs from a stored value, a leader was heard since.
 /// </remarks>
-internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
+internal sealed partial class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
 {
     /// <summary>After how many election timeouts without a leader a drained node stands.</summary>
     public const int TimeoutsOfLastResort = 4;
@@ -41,23 +46,26 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     // The term in which this node was last elected, and the last moment at which it led.
     private (long Term, TimeSpan At)? _lastLed;
 
-    // The last leader contact that Observe has seen.
+    // The last leader contact that TrackLeadership has seen.
     private TimeSpan? _lastContactAt;
 
-    // Three reasons not to start a pre-vote before some time: this node's own election has just started or was won
-    // (electing), it backs off after a lost poll (paused), or it has agreed to another candidate (delayed).
+    // No pre-vote starts before any of these three times. First: this node's own election has just started or was won.
     private TimeSpan _electingUntil;
-    private TimeSpan _pausedUntil;
-    private TimeSpan _delayedUntil;
+
+    // Second: it backs off after a lost poll.
+    private TimeSpan _backOffUntil;
+
+    // Third: it has agreed to another candidate, and gives that one time to win.
+    private TimeSpan _yieldsUntil;
 
     // The polls that were lost since the last leader contact.
-    private int _failures;
+    private int _lostPolls;
 
-    // Whether this node led when Observe last ran.
-    private bool _leads;
+    // Whether this node led when TrackLeadership last ran.
+    private bool _wasLeading;
 
     // Whether some candidate's log had entries, which shows that the cluster exists already.
-    private bool _knowsOfEntries;
+    private bool _hasSeenCandidateWithEntries;
 
     /// <summary>Whether the node leaves leading to the others, for maintenance.</summary>
     public bool IsDrained { get; set; }
@@ -87,7 +95,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         // In order: finish a running election; do nothing as a leader or a learner; wait for an election that was just
         // started or won; forget a silent leader; start or continue a pre-vote.
-        Observe(view, now);
+        TrackLeadership(view, now);
         if (_poll is { Kind: PollKind.Vote or PollKind.Confirmation } election)
         {
             return ContinueElection(election, view, now);
@@ -106,70 +114,16 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
         // Forgetting a silent leader stops client requests from going to it. That happens once this node's campaign is
         // due and has failed, or is not allowed.
-        var dueAt = DueAt(view);
+        var dueAt = CampaignDueAt(view);
         var namesSilentLeader = view.KnowsLeader && now >= dueAt;
-        if (namesSilentLeader && _poll is null && (_failures > 0 || !MayCampaign(view, now)))
+        var hasLostPoll = _lostPolls > 0;
+        if (namesSilentLeader && _poll is null && (hasLostPoll || !MayCampaign(view, now)))
         {
             return new Step.ForgetLeader();
         }
 
         return _poll is { } preVote ? ContinuePreVote(preVote, view, now) : BeginPreVote(dueAt, view, now);
     }
-
-    /// <summary>
-    /// Decides on a candidate's request. <c>Agree</c> grants a pre-vote. <c>Vote</c> grants nothing yet: the library
-    /// then decides by the term, the log and any earlier vote.
-    /// </summary>
-    public VoteVerdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
-    {
-        // A node with an empty folder may have lost what it acknowledged, so it votes only to bootstrap a cluster.
-        _knowsOfEntries |= request.LastIndex > 0;
-        if (view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsOfEntries(view)))
-        {
-            return VoteVerdict.Refuse;
-        }
-
-        // Other nodes have reported a committed entry that the candidate lacks, or a term in which this node may have
-        // voted before its folder was rolled back.
-        if (view.Floor?.Admits(request) == false)
-        {
-            return VoteVerdict.Refuse;
-        }
-
-        // A leader's chosen successor wins despite leader contact, unless its log is behind: then the leader has
-        // abandoned the hand-over. Its term must be the next one, or this node's if that was already raised.
-        var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
-        if (request.Kind == VoteKind.HandedOver && isUpToDate && request.Term - view.Term is 0 or 1)
-        {
-            return VoteVerdict.Vote;
-        }
-
-        // Reject while this node leads, or has recent contact with a leader that is not known to be gone.
-        if (view.Leads || (!IsLeaderGone(view) && now - view.LastContactAt < timeout))
-        {
-            return VoteVerdict.Refuse;
-        }
-
-        if (request.Kind != VoteKind.PreVote)
-        {
-            return VoteVerdict.Vote;
-        }
-
-        // Ignore the term of a pre-vote: the only node whose log can win may be behind in its term.
-        if (!isUpToDate)
-        {
-            return VoteVerdict.Refuse;
-        }
-
-        DelayCampaign(now);
-        return VoteVerdict.Agree;
-    }
-
-    /// <summary>
-    /// Delays this node's own campaign after it has agreed to a candidate, because two candidates would split the
-    /// votes.
-    /// </summary>
-    public void DelayCampaign(TimeSpan now) => _delayedUntil = now + (_slot * 2);
 
     /// <summary>
     /// Records that a leader's process has certainly ended, so there is no need to wait for the timeout.
@@ -208,10 +162,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// its time is up, the term changes, or a leader is heard, which a hand-over expects and ignores.
     /// </summary>
     public bool IsCleared(in NodeView view, TimeSpan now) =>
-        _clearance is { } given
-        && given.Term == view.Term
-        && now < given.Until
-        && (given.Kind == VoteKind.HandedOver || given.LastContactAt == view.LastContactAt);
+        _clearance is { } clearance
+        && clearance.Term == view.Term
+        && now < clearance.Until
+        && (clearance.Kind == VoteKind.HandedOver || clearance.LastContactAt == view.LastContactAt);
 
     /// <summary>
     /// Called after the library has raised the term and voted for this node. The caller sends the returned poll to the
@@ -220,7 +174,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     public Poll BeginElection(long term, in NodeView view, TimeSpan now)
     {
         // The clearance was given in the previous term, and says whether this election is a hand-over.
-        var kind = _clearance is { } given && given.Term == term - 1 ? given.Kind : VoteKind.Vote;
+        var kind = _clearance is { } clearance && clearance.Term == term - 1 ? clearance.Kind : VoteKind.Vote;
         _clearance = null;
         _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
         return _poll;
@@ -239,24 +193,29 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         _lastLed?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
     // Tracks when this node last led, and resets the backoff when it leads or has heard from a leader.
-    private void Observe(in NodeView view, TimeSpan now)
+    private void TrackLeadership(in NodeView view, TimeSpan now)
     {
         // Record the time while this node leads, and once more just after. A leader may be in a later term for a moment
         // before it steps down, so the term of its election is kept.
-        if (_leads || view.Leads)
+        if (_wasLeading || view.Leads)
         {
-            _lastLed = (_leads ? _lastLed!.Value.Term : view.Term, now);
+            var electedInTerm = _wasLeading ? _lastLed!.Value.Term : view.Term;
+            _lastLed = (electedInTerm, now);
         }
 
-        _leads = view.Leads;
-        if (view.Leads || view.LastContactAt != _lastContactAt)
+        _wasLeading = view.Leads;
+        var hasHeardLeader = view.LastContactAt != _lastContactAt;
+        if (view.Leads || hasHeardLeader)
         {
             _lastContactAt = view.LastContactAt;
-            _failures = 0;
-            _pausedUntil = default;
+            _lostPolls = 0;
+            _backOffUntil = default;
 
             // Only an election that is still cleared, as a hand-over is, continues to hold off the next pre-vote.
-            _electingUntil = IsCleared(view, now) ? _electingUntil : default;
+            if (!IsCleared(view, now))
+            {
+                _electingUntil = default;
+            }
         }
 
         if (view.Leads)
@@ -267,7 +226,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     // The time at which this node's campaign is due: when the leader timed out or ended, plus one slot for each rank.
     // With a timeout of 600 ms a slot is 100 ms, so rank 0 stands 600 ms after the last contact, and rank 1 after 700.
-    private TimeSpan DueAt(in NodeView view)
+    private TimeSpan CampaignDueAt(in NodeView view)
     {
         if (IsCampaignRequested)
         {
@@ -285,13 +244,15 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
         // in which all voters must agree, because one that does not respond may be the leader.
         var neverKnewLeader = view.LastContactAt is null && _lastLed is null;
-        var isRollCall = now < dueAt && view.Voters[0] == self && neverKnewLeader;
-        if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
+        var isDue = now >= dueAt;
+        var isRollCall = !isDue && view.Voters[0] == self && neverKnewLeader;
+        var mayStart = isDue || (isRollCall && MayCampaign(view, now));
+        if (!mayStart)
         {
             return new Step.Wait(dueAt - now);
         }
 
-        var pausedUntil = Max(_pausedUntil, _delayedUntil);
+        var pausedUntil = Max(_backOffUntil, _yieldsUntil);
         if (now < pausedUntil)
         {
             return new Step.Wait(pausedUntil - now);
@@ -310,21 +271,11 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private Step ContinuePreVote(Poll poll, in NodeView view, TimeSpan now)
     {
         // A poll counts as lost once the term or the leader contact has changed. IsWon is null while it is open.
-        var isWon = IsOutdated(poll, view) || !MayCampaign(view, now) ? false : poll.IsWon(now);
+        var isVoid = IsOutdated(poll, view) || !MayCampaign(view, now);
+        var isWon = isVoid ? false : poll.IsWon(now);
         if (isWon is null)
         {
-            // The poll is still open. Forget the silent leader one slot after the poll began, so that voters that hang
-            // do not keep client requests going to that leader.
-            var pollStartedAt = poll.Deadline - (timeout * 2);
-            var forgetAt = pollStartedAt + _slot;
-            if (view.KnowsLeader)
-            {
-                return now < forgetAt ? new Step.Wait(forgetAt - now) : new Step.ForgetLeader();
-            }
-
-            // Wake up when the poll can be decided without a further response: a majority may suffice from
-            // WaitsForAllUntil on, and the poll is lost at its deadline.
-            return new Step.Wait((now < poll.WaitsForAllUntil ? poll.WaitsForAllUntil : poll.Deadline) - now);
+            return WaitForPreVote(poll, view, now);
         }
 
         if (isWon.Value)
@@ -337,10 +288,27 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return Next(view, now);
     }
 
+    private Step WaitForPreVote(Poll poll, in NodeView view, TimeSpan now)
+    {
+        // The poll is still open. Forget the silent leader one slot after the poll began, so that voters that hang
+        // do not keep client requests going to that leader.
+        var pollStartedAt = poll.Deadline - (timeout * 2);
+        var forgetAt = pollStartedAt + _slot;
+        if (view.KnowsLeader)
+        {
+            return now < forgetAt ? new Step.Wait(forgetAt - now) : new Step.ForgetLeader();
+        }
+
+        // Wake up when the poll can be decided without a further response: a majority may suffice from
+        // WaitsForAllUntil on, and the poll is lost at its deadline.
+        return new Step.Wait((now < poll.WaitsForAllUntil ? poll.WaitsForAllUntil : poll.Deadline) - now);
+    }
+
     // Waits for the votes. At the end, Step.Count passes them to the library, which leads if they are a majority.
     private Step ContinueElection(Poll poll, in NodeView view, TimeSpan now)
     {
-        var isWon = view.Term != poll.Request.Term ? false : poll.IsWon(now);
+        var hasTermChanged = view.Term != poll.Request.Term;
+        var isWon = hasTermChanged ? false : poll.IsWon(now);
         if (isWon is null)
         {
             return new Step.Wait(poll.Deadline - now);
@@ -383,7 +351,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         _electingUntil = default;
         if (poll.Kind == PollKind.RollCall)
         {
-            _pausedUntil = now + _betweenRollCalls;
+            _backOffUntil = now + _betweenRollCalls;
         }
         else if (poll.LastContactAt == view.LastContactAt)
         {
@@ -391,31 +359,32 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             // whole one for rank 1, and so on. It doubles with each failure, up to the timeout. The random factor
             // separates two candidates that split the votes.
             var first = _slot * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
-            var pause = Backoff.Of(retries: Math.Min(_failures++, 10), first, max: timeout);
-            _pausedUntil = now + (pause * (0.5 + random()));
+            var pause = Backoff.Of(retries: Math.Min(_lostPolls++, 10), first, max: timeout);
+            _backOffUntil = now + (pause * (0.5 + random()));
         }
     }
 
     private Poll NewPoll(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
         string[] others = [.. view.Voters.Where(voter => voter != self)];
-        var needsAll =
-            NeedsAllToBootstrap && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
+        var isBootstrap = view.Disk == DiskState.New;
+        var isPreVote = kind is PollKind.RollCall or PollKind.PreVote;
+        var needsAll = NeedsAllToBootstrap && isBootstrap && isPreVote;
         var neededVotes = needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1;
         return new Poll(kind, request, self, others, neededVotes)
         {
             LastContactAt = view.LastContactAt,
-            IsBootstrap = view.Disk == DiskState.New,
+            IsBootstrap = isBootstrap,
             Deadline = now + (timeout * 2),
             // Until this time a majority is not enough while a response is missing, because that voter may veto the
             // poll. One rejection ends a roll call, and also a bootstrap: it shows that the cluster exists already.
             WaitsForAllUntil = kind switch
             {
                 // An operator's request would time out during a long wait, and the connections are open by then.
-                PollKind.PreVote when view.Disk == DiskState.New && IsCampaignRequested => now + (_slot * 2),
+                PollKind.PreVote when isBootstrap && IsCampaignRequested => now + (_slot * 2),
 
                 // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
-                PollKind.RollCall or PollKind.PreVote when view.Disk == DiskState.New => now + (timeout * 2),
+                PollKind.RollCall or PollKind.PreVote when isBootstrap => now + (timeout * 2),
                 // Times count from the node's start, so this is the end of its first election timeout.
                 PollKind.RollCall => timeout,
                 _ => default,
@@ -427,10 +396,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         // A drained node campaigns only after a long time without a leader, because it may be the only one with the
         // newest entries.
-        if (
-            Disqualification(view) is not null
-            || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort)
-        )
+        var leavesItToOthers = IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort;
+        if (Disqualification(view) is not null || leavesItToOthers)
         {
             return false;
         }
@@ -454,13 +421,13 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         {
             _ when !view.Voters.Contains(self) => "has no vote",
             DiskState.Rebuilding => "is being rebuilt from the others",
-            DiskState.New when KnowsOfEntries(view) => "is new, and has yet to catch up",
+            DiskState.New when KnowsClusterExists(view) => "is new, and has yet to catch up",
             _ => null,
         };
 
     /// <summary>Whether the cluster is known to exist: some log has entries, or a leader was heard.</summary>
-    private bool KnowsOfEntries(in NodeView view) =>
-        _knowsOfEntries || view.LastIndex > 0 || view.LastContactAt is not null;
+    private bool KnowsClusterExists(in NodeView view) =>
+        _hasSeenCandidateWithEntries || view.LastIndex > 0 || view.LastContactAt is not null;
 
     /// <summary>
     /// Whether a pre-vote is void: the term has changed, or a leader was heard. A roll call also gives way to an

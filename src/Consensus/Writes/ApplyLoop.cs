@@ -47,7 +47,7 @@ internal sealed class ApplyLoop(
     private readonly Lock _gate = new();
 
     // Held while entries are being applied.
-    private readonly AsyncLock _mutex = new();
+    private readonly AsyncLock _applyLock = new();
 
     // Guarded by the lock: which runner applies or is about to, and whether more was committed since it last checked.
     private volatile Runner _runner;
@@ -128,7 +128,7 @@ internal sealed class ApplyLoop(
         await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
 
     /// <summary>Waits until nothing is being applied, and blocks applying until the result is disposed.</summary>
-    public ValueTask<AsyncLock.Holder> PauseAsync() => _mutex.AcquireAsync();
+    public ValueTask<AsyncLock.Holder> PauseAsync() => _applyLock.AcquireAsync();
 
     /// <summary>Stops applying for good. The log and the rows may be closed when this returns.</summary>
     public async ValueTask CloseAsync()
@@ -139,7 +139,7 @@ internal sealed class ApplyLoop(
             _lowPriorityThread?.Dispose();
         }
 
-        using (await _mutex.AcquireAsync().ConfigureAwait(false))
+        using (await _applyLock.AcquireAsync().ConfigureAwait(false))
         {
             // Any run that was in progress has ended.
         }
@@ -165,9 +165,9 @@ internal sealed class ApplyLoop(
     {
         try
         {
-            while (HasWork(runner))
+            while (TryClaimWork(runner))
             {
-                using (_mutex.Acquire())
+                using (_applyLock.Acquire())
                 {
                     ApplyCommitted(runner);
                 }
@@ -187,7 +187,7 @@ internal sealed class ApplyLoop(
     /// <summary>
     /// Claims the pending work for a runner. False ends that runner: there is no more, or another has taken over.
     /// </summary>
-    private bool HasWork(Runner runner)
+    private bool TryClaimWork(Runner runner)
     {
         lock (_gate)
         {
@@ -227,38 +227,44 @@ internal sealed class ApplyLoop(
                     return;
                 }
 
-                var started = time.GetTimestamp();
-                // The applied time is that of the last write, so it is 0 before the first.
-                var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
-                // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
-                var outcomes = machine.Apply(
-                    entry.Index,
-                    entry.Term,
-                    entry.Kind == LogEntryKind.Command ? entry.Payload : default
-                );
-                measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
-                if (isFirstWrite)
-                {
-                    FirstWrite?.Invoke(machine.Applied);
-                }
-
+                ApplyEntry(entry, runner);
                 applied = entry.Index;
-                // Record the state hash, to compare it with the leader's.
-                states.Applied(machine.Applied);
-                // If the pool has taken over meanwhile, a caller waits, and the pool wakes it (see above).
-                if (_runner == runner)
-                {
-                    revisions.Advance(machine.Applied.Revision);
-                    progress.Applied.Advance(applied);
-                }
-
-                TermApplied?.Invoke(entry.Term);
-                if (entry.Kind == LogEntryKind.Command)
-                {
-                    // If this node proposed the entry, its writers get their results now.
-                    proposer.Applied(entry, outcomes, started);
-                }
             }
+        }
+    }
+
+    /// <summary>Applies one entry, and tells all who wait for it.</summary>
+    private void ApplyEntry(in LogEntry entry, Runner runner)
+    {
+        var started = time.GetTimestamp();
+        // The applied time is that of the last write, so it is 0 before the first.
+        var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
+        // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
+        var outcomes = machine.Apply(
+            entry.Index,
+            entry.Term,
+            entry.Kind == LogEntryKind.Command ? entry.Payload : default
+        );
+        measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
+        if (isFirstWrite)
+        {
+            FirstWrite?.Invoke(machine.Applied);
+        }
+
+        // Record the state hash, to compare it with the leader's.
+        states.Applied(machine.Applied);
+        // If the pool has taken over meanwhile, a caller waits, and the pool wakes it in ApplyCommitted.
+        if (_runner == runner)
+        {
+            revisions.Advance(machine.Applied.Revision);
+            progress.Applied.Advance(entry.Index);
+        }
+
+        TermApplied?.Invoke(entry.Term);
+        if (entry.Kind == LogEntryKind.Command)
+        {
+            // If this node proposed the entry, its writers get their results now.
+            proposer.Applied(entry, outcomes, started);
         }
     }
 }

@@ -17,7 +17,8 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// </param>
 /// <remarks>
 /// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). Even a delete has
-/// one, because it copies its rows into the history. The limits for costs are at the end of this file.
+/// one, because it copies its rows into the history. There are two limits for costs, both fractions of the free
+/// space: a higher one for a single transaction (MaxAlone), and a lower one for all that share an entry (MaxTogether).
 /// </remarks>
 internal sealed class DiskAdmission(
     string self,
@@ -43,21 +44,51 @@ internal sealed class DiskAdmission(
     /// <summary>The bytes that one transaction may cost now.</summary>
     public long MaxCost => Measure(refresh: true).MaxAlone;
 
-    /// <summary>Sets the <see cref="PendingProposal.Rejection"/> of the first proposals.</summary>
+    /// <summary>
+    /// Decides on the first proposals. Those that don't fit get a <see cref="PendingProposal.Rejection"/>, and the
+    /// others go into the next entry.
+    /// </summary>
     /// <param name="waiting">The proposals in their order; at least one.</param>
     /// <param name="isApplied">Whether the rows reflect all earlier entries.</param>
     /// <returns>How many proposals were decided, at least one. The others wait for a later entry.</returns>
     public int Admit(ReadOnlySpan<PendingProposal> waiting, bool isApplied)
     {
         // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
+        var certainToFit = CountCertainToFit(waiting);
+        if (certainToFit == waiting.Length)
+        {
+            return certainToFit;
+        }
+
+        try
+        {
+            // Parsing a transaction whose buffer was reused breaks an invariant. That usually ends the process where it
+            // is thrown; this lets the handler below catch it.
+            using var tolerance = Invariant.Tolerate();
+            // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
+            // the first proposal. Those that the fast path has accepted still pass.
+            return isApplied ? AdmitByCost(waiting) : Math.Max(certainToFit, AdmitByCost(waiting[..1]));
+        }
+        catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
+        {
+            // Let the first proposal pass without an estimate. That is safe for each cause:
+            // - StorageException: a real fault of the store shows again when the entry is applied.
+            // - ObjectDisposedException: the node is stopping, and applies nothing more.
+            // - InvariantException: the caller has cancelled and reused its buffer, so Proposer skips that proposal.
+            return 1;
+        }
+    }
+
+    // How many of the first proposals fit together even at their worst-case costs; none on a low disk.
+    private int CountCertainToFit(ReadOnlySpan<PendingProposal> waiting)
+    {
         var disk = Measure(refresh: false);
-        // How many of the first proposals fit in that way.
         var count = 0;
-        var worst = 0L;
+        var worstTotal = 0L;
         while (!disk.IsLow && count < waiting.Length)
         {
-            worst += waiting[count].WorstCost;
-            if (worst > disk.MaxTogether)
+            worstTotal += waiting[count].WorstCost;
+            if (worstTotal > disk.MaxTogether)
             {
                 break;
             }
@@ -65,26 +96,7 @@ internal sealed class DiskAdmission(
             count++;
         }
 
-        if (count == waiting.Length)
-        {
-            return count;
-        }
-
-        try
-        {
-            // Without this, a broken invariant would end the process before the handler below could catch it.
-            using var tolerance = Invariant.Tolerate();
-            // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
-            // the first proposal. Those that the fast path has accepted still pass.
-            return isApplied ? AdmitByCost(waiting) : Math.Max(count, AdmitByCost(waiting[..1]));
-        }
-        catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
-        {
-            // Let the first proposal pass without an estimate. That is safe for each cause. A stopping node applies
-            // nothing more. A real fault of the store shows when the entry is applied. And bytes can't be parsed only
-            // if their caller has cancelled and reused its buffer, in which case Proposer skips that proposal.
-            return 1;
-        }
+        return count;
     }
 
     // Estimates the proposals' costs from the rows, in order, until one does not fit beside the earlier ones.
@@ -146,22 +158,22 @@ internal sealed class DiskAdmission(
         var local = diskSpace(refresh);
         var disk = new Disk(self, local.Free, local, local.IsLow, refresh ? store.UnflushedBytes : 0);
         // No voter has reported its disk.
-        if (majority() is not var (node, other))
+        if (majority() is not var (peer, peerSpace))
         {
             return disk;
         }
 
-        var isOtherTighter = other.Free < local.Free || (other.IsLow && !local.IsLow);
-        if (!isOtherTighter)
+        var isPeerTighter = peerSpace.Free < local.Free || (peerSpace.IsLow && !local.IsLow);
+        if (!isPeerTighter)
         {
             return disk;
         }
 
         return disk with
         {
-            Node = node,
-            Free = Math.Min(local.Free, other.Free),
-            IsLow = local.IsLow || other.IsLow,
+            Node = peer,
+            Free = Math.Min(local.Free, peerSpace.Free),
+            IsLow = local.IsLow || peerSpace.IsLow,
         };
     }
 
@@ -217,14 +229,15 @@ internal sealed class DiskAdmission(
                 maxCost = Math.Clamp((Free - Unwritten - (Local.Reserve / 2)) / 2, 0, maxCost);
             }
 
-            // A small write passes as long as files can still be rewritten. Below that, only a write to system tables
-            // does, unless it ends leases.
-            var allowsSmallWrite =
-                maxCost < SmallWriteBytes
-                && (
-                    Free - Unwritten > Math.Min(Local.Reserve / 2, RewriteReserveBytes)
-                    || (!endsLeases && Growth.NamesOnlySystemTables(transaction))
-                );
+            if (maxCost >= SmallWriteBytes)
+            {
+                return maxCost;
+            }
+
+            // The disk is nearly full. A small write passes as long as files can still be rewritten. Below that, only a
+            // write to system tables does, unless it ends leases.
+            var canRewriteFiles = Free - Unwritten > Math.Min(Local.Reserve / 2, RewriteReserveBytes);
+            var allowsSmallWrite = canRewriteFiles || (!endsLeases && Growth.NamesOnlySystemTables(transaction));
             return allowsSmallWrite ? SmallWriteBytes : maxCost;
         }
     }

@@ -34,7 +34,7 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
 {
     // Only a limited number of entries may be in flight. This is 1 while the batch holds one of those slots.
     private int _slotHeld = 1;
-    private int _waiting = proposals.Length;
+    private int _waitingCallers = proposals.Length;
 
     public RequestId Id => id;
 
@@ -47,14 +47,14 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     public long ProposedAt { get; set; }
 
     /// <summary>When this node started to apply its entry; 0 until that is reported.</summary>
-    public long AppliedFrom { get; set; }
+    public long ApplyStartedAt { get; set; }
 
     /// <summary>When that ended; 0 unless tracing is on.</summary>
-    public long AppliedBy { get; set; }
+    public long ApplyEndedAt { get; set; }
 
     /// <summary>Releases the batch's in-flight slot. Returns true for the first call only.</summary>
     public bool ReleaseSlot() => Interlocked.Exchange(ref _slotHeld, 0) == 1;
 
     /// <summary>Records that one proposal's caller no longer waits. Returns true when it was the last.</summary>
-    public bool Abandon() => Interlocked.Decrement(ref _waiting) == 0;
+    public bool Abandon() => Interlocked.Decrement(ref _waitingCallers) == 0;
 }

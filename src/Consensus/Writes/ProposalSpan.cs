@@ -39,11 +39,11 @@ internal static class ProposalSpan
         {
             _ = span.SetTag(SpanAttributes.BatchTransactions, batch.Proposals.Length);
 
-            // AppliedFrom and AppliedBy are the timestamps at which applying the entry started and ended; 0 if unknown.
-            if (response is Proposal.Done && batch.AppliedBy > 0)
+            // The timestamps are 0 until the entry is applied here with tracing on.
+            if (response is Proposal.Done && batch.ApplyEndedAt > 0)
             {
-                NodeTrace.RecordFinished(Spans.Commit, span, batch.ProposedAt, batch.AppliedFrom, time);
-                NodeTrace.RecordFinished(Spans.Apply, span, batch.AppliedFrom, batch.AppliedBy, time);
+                NodeTrace.RecordFinished(Spans.Commit, span, batch.ProposedAt, batch.ApplyStartedAt, time);
+                NodeTrace.RecordFinished(Spans.Apply, span, batch.ApplyStartedAt, batch.ApplyEndedAt, time);
             }
         }
 

@@ -2,7 +2,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Writes;
 
-/// <content>How proposals leave the queue.</content>
+// The Proposer batches a leader's transactions into log entries. This part is how proposals leave its queue (_waiting,
+// with their size in _waitingBytes): in a batch, rejected for lack of disk space, or cancelled by their caller.
+//
+// Only a few entries may be in flight, and each takes a slot (_inFlight). A batch is made in three steps:
+// 1. TryAcquireSlot takes a slot, and lists the proposals that fit into one entry. They stay queued.
+// 2. Outside the lock, the main part checks whether they fit on the disk. Callers may cancel meanwhile.
+// 3. TakeBatch dequeues them.
+// SignalIfDrained wakes a hand-over of the leadership that waits until nothing is queued or in flight.
 internal sealed partial class Proposer
 {
     /// <summary>Acquires an in-flight slot for a new entry.</summary>
@@ -24,11 +31,10 @@ internal sealed partial class Proposer
             foreach (var proposal in _waiting)
             {
                 bytes += proposal.Transaction.Length;
+
                 // The first proposal is taken whatever its size. Otherwise a large one would block the queue.
-                if (
-                    next.Count == EntryCodec.MaximumTransactions
-                    || (next.Count > 0 && bytes > options.MaximumBatchBytes)
-                )
+                var exceedsBytes = next.Count > 0 && bytes > options.MaximumBatchBytes;
+                if (next.Count == EntryCodec.MaximumTransactions || exceedsBytes)
                 {
                     break;
                 }

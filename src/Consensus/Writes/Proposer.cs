@@ -108,14 +108,15 @@ internal sealed partial class Proposer(
         // A new leader accepts proposals only once it has committed an entry of its own term.
         if (_paused || !raft.LeadsWithCommit)
         {
-            return Record(new Proposal.NotLeader());
+            return CountOutcome(new Proposal.NotLeader());
         }
 
-        // A format up to FirstStateVersion can be applied by every node. A newer one needs the cluster's state version
-        // raised first. ChecksEveryWrite is true until this node's first write has passed, because a new cluster must
-        // get its state version before any write.
+        // The transaction must pass the gate of state versions in two cases. Its format is newer than the one that
+        // every node can apply, so the version may have to be raised. Or it is this node's first write, before which a
+        // new cluster must get its version.
         var format = EntryCodec.FormatOf(transaction.Span);
-        if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
+        var needsVersionCheck = format > options.FirstStateVersion || versions.ChecksEveryWrite;
+        if (needsVersionCheck)
         {
             var allowing = versions.AllowAsync(format, cancellation);
             // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued, and miss it. So
@@ -123,7 +124,7 @@ internal sealed partial class Proposer(
             deferred &= allowing.IsCompleted;
             if (await allowing.ConfigureAwait(false) is { } rejection)
             {
-                return Record(rejection);
+                return CountOutcome(rejection);
             }
         }
 
@@ -138,12 +139,12 @@ internal sealed partial class Proposer(
         {
             if (_paused)
             {
-                return Record(new Proposal.NotLeader());
+                return CountOutcome(new Proposal.NotLeader());
             }
 
             if (_waitingBytes + transaction.Length > options.MaximumPendingBytes)
             {
-                return Record(new Proposal.Overloaded());
+                return CountOutcome(new Proposal.Overloaded());
             }
 
             _waitingBytes += transaction.Length;
@@ -170,7 +171,7 @@ internal sealed partial class Proposer(
             response = await pending.Task.ConfigureAwait(false);
         }
 
-        Record(response);
+        CountOutcome(response);
         // Durability.All also waits until every voter has the entry on its disk, and reports whether that happened.
         return durability == Durability.All && response is Proposal.Done done
             ? done with
@@ -181,7 +182,7 @@ internal sealed partial class Proposer(
     }
 
     // Counts the outcome in the metrics.
-    private Proposal Record(Proposal response)
+    private Proposal CountOutcome(Proposal response)
     {
         options.Measures.RecordOutcome(response);
         return response;
@@ -228,7 +229,7 @@ internal sealed partial class Proposer(
         )
         {
             _batches.TryRemove(stale.Id, out _);
-            Release(stale);
+            ReleaseSlotAndProposeNext(stale);
             for (var at = 0; at < stale.Proposals.Length; at++)
             {
                 stale
@@ -254,12 +255,12 @@ internal sealed partial class Proposer(
             return;
         }
 
-        // When applying the entry started and ended, for traces.
-        batch.AppliedFrom = started;
-        batch.AppliedBy = NodeTrace.IsOn ? time.GetTimestamp() : 0;
+        // For traces.
+        batch.ApplyStartedAt = started;
+        batch.ApplyEndedAt = NodeTrace.IsOn ? time.GetTimestamp() : 0;
 
         // Send the next batch before waking this one's callers, because they may occupy this thread for a while.
-        Release(batch);
+        ReleaseSlotAndProposeNext(batch);
         for (var at = 0; at < batch.Proposals.Length; at++)
         {
             batch.Proposals[at].TrySetResult(new Proposal.Done(outcomes[at], entry.Index, entry.Term));
@@ -352,7 +353,7 @@ internal sealed partial class Proposer(
 #if CHAOS
                 _byIndex[entry.Index] = batch;
 #endif
-                AcceptEarly(batch, entry);
+                AcknowledgeLeaderDurability(batch, entry);
             }
 
             await replication.ConfigureAwait(false);
@@ -376,12 +377,12 @@ internal sealed partial class Proposer(
         }
         finally
         {
-            Release(batch);
+            ReleaseSlotAndProposeNext(batch);
         }
     }
 
     // Completes the proposals with Durability.Leader as soon as the entry is on this node's disk, before its commit.
-    private void AcceptEarly(Batch batch, ProposedEntry entry)
+    private void AcknowledgeLeaderDurability(Batch batch, ProposedEntry entry)
     {
         if (Array.Exists(batch.Proposals, static proposal => proposal.Durability == Durability.Leader))
         {
@@ -416,7 +417,7 @@ internal sealed partial class Proposer(
     }
 
     /// <summary>Frees the batch's in-flight slot, if it still has it, and proposes the next batch.</summary>
-    private void Release(Batch batch)
+    private void ReleaseSlotAndProposeNext(Batch batch)
     {
         if (batch.ReleaseSlot())
         {

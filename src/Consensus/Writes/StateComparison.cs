@@ -72,7 +72,11 @@ internal sealed class StateComparison(
         {
             var localState = _states[leaderState.Index % HistoryLength];
             // The ring lacks the entry at startup, or after a snapshot. The current state may then be of that entry.
-            localState = localState.Index == leaderState.Index ? localState : Now;
+            if (localState.Index != leaderState.Index)
+            {
+                localState = Now;
+            }
+
             if (localState.Index == leaderState.Index)
             {
                 Compare(leader, leaderState, localState);

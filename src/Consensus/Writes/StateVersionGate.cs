@@ -9,9 +9,16 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// with it the origin: a random number that distinguishes the cluster's history from others.
 /// </summary>
 /// <remarks>
-/// A node that starts with an empty log can't tell whether the cluster is new (<see cref="MayBeNew"/>), until it leads
-/// and finds no write. It then sets the version, if all members have reported theirs. If not, the log records the
-/// cluster as undecided (<see cref="IsUndecided"/>), and a leader sets the version once they have.
+/// In a running cluster, the first write of a newer format raises the version (<see cref="AllowAsync"/>). A new cluster
+/// gets its version in these steps (<see cref="InitializeAsync"/>):
+/// <code>
+/// 1. MayBeNew      The node started with an empty log. The cluster is new, or this node has lost its disk.
+/// 2.               The node leads, and finds no write. So the cluster is new, and it requests a version.
+/// 3. IsUndecided   If a member has not reported its version yet, the log records that. Writes pass meanwhile.
+/// 4.               Once all have reported, whoever leads then sets the version.
+/// </code>
+/// <c>leads</c> says whether this node leads and has committed in its term. <c>revision</c> is the last applied one,
+/// and so 0 before the first write.
 /// </remarks>
 internal sealed class StateVersionGate(
     ConsensusOptions options,
@@ -23,15 +30,16 @@ internal sealed class StateVersionGate(
     TimeProvider time
 )
 {
+    // Held while the version is being set or raised.
     private readonly AsyncLock _raising = new();
 
-    // Only "may", because a node that has lost its disk has an empty log too. It is false from the start if new
-    // clusters are not to raise their version (BeginsWithNewest), or there is no newer one than the first.
+    // It starts as true if the log is empty, and the options let a new cluster raise its version (BeginsWithNewest)
+    // beyond the one that every node can apply (FirstStateVersion).
     private volatile bool _mayBeNew =
         options.BeginsWithNewest && options.StateVersion > options.FirstStateVersion && log.LastIndex == 0;
 
-    // Set before this node's first write is allowed. From then on, a raise no longer reports that it precedes all
-    // writes.
+    // Set before this node lets its first write pass. From then on, the cluster may have a write that is not applied
+    // yet, so a revision of 0 no longer proves that there is none.
     private volatile bool _hasAllowedWrite;
 
     /// <summary>The newest entry format that may be proposed.</summary>
@@ -49,6 +57,9 @@ internal sealed class StateVersionGate(
     public bool IsUndecided =>
         options.BeginsWithNewest
         && configurations.Newest(log).Configuration.StateVersion == ClusterConfiguration.Undecided;
+
+    /// <summary>Whether <see cref="InitializeAsync"/> may have something to do.</summary>
+    public bool NeedsInitialVersion => _mayBeNew || IsUndecided;
 
     /// <summary>
     /// Changes the configuration. It is set later, because that needs the proposer, which needs this gate.
@@ -80,7 +91,7 @@ internal sealed class StateVersionGate(
                 _mayBeNew = revision() == 0 && configurations.Newest(log).Index == 0;
             }
 
-            if (!_mayBeNew && !IsUndecided)
+            if (!NeedsInitialVersion)
             {
                 return true;
             }
@@ -90,10 +101,15 @@ internal sealed class StateVersionGate(
             {
                 // Stop at the version of the release that created the cluster, so that a downgrade stays possible.
                 MaximumIfNew = options.BegunWith,
+                // Session tokens may include the origin only if it is in the log before every write.
                 PrecedesWrites = await HasNoWritesAsync(cancellation).ConfigureAwait(false),
             };
             var response = await Change(raise, cancellation).ConfigureAwait(false);
-            _mayBeNew &= response is not MembershipResponse.Done;
+            if (response is MembershipResponse.Done)
+            {
+                _mayBeNew = false;
+            }
+
             // A rejection leaves the version as it is, and must not hold up the writes.
             return response is MembershipResponse.Done or MembershipResponse.Rejected;
         }
@@ -103,7 +119,8 @@ internal sealed class StateVersionGate(
         }
     }
 
-    /// <inheritdoc cref="IProposer.AllowAsync"/>
+    /// <summary>Ensures that entries of a format may be proposed, and raises the state version if necessary.</summary>
+    /// <returns>The rejection; null when they may be proposed.</returns>
     /// <remarks>
     /// The first caller that needs a newer version has it raised, and others wait for that. So an upgraded cluster that
     /// uses nothing new can still be rolled back.
@@ -138,7 +155,7 @@ internal sealed class StateVersionGate(
                     case MembershipResponse.Done:
                         break;
                     case MembershipResponse.Rejected { Reason: MembershipRejection.ChangeInProgress }:
-                        // A change that is not in the log yet has no index to wait for, so also pause.
+                        // Wait for the other change, and retry. It may not be in the log yet, so also pause.
                         await progress.Applied.WaitAsync(newest.Index, cancellation).ConfigureAwait(false);
                         await Task.Delay(options.HeartbeatInterval / 4, time, cancellation).ConfigureAwait(false);
                         break;
@@ -161,16 +178,18 @@ internal sealed class StateVersionGate(
     /// <summary>
     /// Runs before a node's first write, so that a new cluster gets its state version and its origin before any write.
     /// </summary>
+    /// <returns>False when this node does not lead, or the time is up.</returns>
     private async ValueTask<bool> AllowFirstWriteAsync(CancellationToken cancellation)
     {
-        if (!_mayBeNew && !IsUndecided)
+        if (!NeedsInitialVersion)
         {
             _hasAllowedWrite = true;
             return true;
         }
 
-        // The cluster is undecided, which only a leader can change. The next write checks again.
-        if (!_mayBeNew && !leads())
+        // Only a leader can give an undecided cluster its version. The next write checks again.
+        var isUndecidedFollower = !_mayBeNew && !leads();
+        if (isUndecidedFollower)
         {
             return true;
         }

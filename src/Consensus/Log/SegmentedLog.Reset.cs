@@ -2,7 +2,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-// This part resets the log after a snapshot: at once in memory, and then on disk by the writer thread.
+// SegmentedLog is the Raft log, in files called segments. This part empties it after a snapshot was installed:
+// 1. ResetAsync empties the state in memory at once, and wakes the writer thread.
+// 2. If that thread was writing a batch of old entries meanwhile, it discards them (DiscardBatch).
+// 3. It starts a new segment whose header declares all earlier ones void, and then deletes those (ResetOnDisk).
+// A crash so leaves the old log or the new one, never a mix.
 public sealed partial class SegmentedLog
 {
     // Guarded by the lock: the reset that the writer has yet to perform, and the segments that it makes void.
@@ -37,7 +41,7 @@ public sealed partial class SegmentedLog
             _terms = new TermIndex(index, term);
             _recent = new RecentEntries(index + 1, _options.MemoryBytes);
 
-            // Take all callers that wait for a sync, because their entries are gone. A pending request to drop old
+            // Take all callers that wait for a sync, because their entries are voided. A pending request to drop old
             // segments is obsolete too.
             _waiters.TakeFrom(index: 0, abandonedWaiters);
             _dropBefore = 0;
@@ -65,15 +69,15 @@ public sealed partial class SegmentedLog
         lock (_gate)
         {
             _index.Add(segment);
-            old = [.. _voidSegments.OrderBy(gone => gone.Header.Sequence)];
+            old = [.. _voidSegments.OrderBy(voided => voided.Header.Sequence)];
             _voidSegments.Clear();
             _pendingReset = null;
         }
 
         reset.Done.SetResult();
-        foreach (var gone in old)
+        foreach (var voided in old)
         {
-            _factory.Remove(gone);
+            _factory.Remove(voided);
         }
     }
 
@@ -81,7 +85,7 @@ public sealed partial class SegmentedLog
     /// Discards a batch that was being written when the log was reset. Its segments are void too: they hold only
     /// discarded entries, and are removed. Called under the lock.
     /// </summary>
-    private void Discard(List<Location> locations)
+    private void DiscardBatch(List<Location> locations)
     {
         foreach (var (segment, _) in locations)
         {

@@ -1,0 +1,96 @@
+using DotNext.Net.Cluster.Consensus.Raft;
+using RaftCluster.Node.Consensus.Transport;
+using LogEntry = RaftCluster.Node.Consensus.Log.LogEntry;
+
+namespace RaftCluster.Node.Consensus.Hosting;
+
+// RaftCore holds the components of consensus, as properties. This part is a follower's handling of the leader's entries
+// and heartbeats. The Raft library (Raft) stores them. Around that call, this part records the contact for the election
+// timeout (Contact), and adds to the response how far this node has recovered from a lost disk (Rebuild).
+internal sealed partial class RaftCore
+{
+    /// <summary>
+    /// Handles a leader's entries or heartbeat. A node that has lost its disk may have been in a later term than it
+    /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. With
+    /// <paramref name="leaderSupportsRecovery"/>, the leader sees that in the response's stage.
+    /// </summary>
+    public async ValueTask<AppendReply> AppendAsync(
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        bool leaderSupportsRecovery,
+        CancellationToken token
+    )
+    {
+        while (true)
+        {
+            // Read the stage first, so that the request is checked against the term that the recovery has learned.
+            var recovery = Rebuild.Stage;
+            var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
+            var mayRespond = recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery;
+            if (mayRespond)
+            {
+                // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
+                var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
+                return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
+                {
+                    Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
+                    CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
+                };
+            }
+
+            // A leader of an older version counts every response, so it gets none until this node knows its term. The
+            // request is then checked again, against that term.
+            await Rebuild.TermKnown.WaitAsync(token).ConfigureAwait(false);
+        }
+    }
+
+    private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        CancellationToken token
+    )
+    {
+        // A deposed leader's request must not count as leader contact while it waits to be rejected.
+        var isCurrent = request.Term >= _storage.Votes.Term;
+        var isAccepted = false;
+        if (isCurrent)
+        {
+            Contact.BeginRequest();
+            Configurations.RecordLeaderCommit(request.Committed);
+        }
+
+        try
+        {
+            var result = await Raft.OnAppendAsync(
+                    leader,
+                    request.Term,
+                    entries,
+                    request.PreviousIndex,
+                    request.PreviousTerm,
+                    request.Committed,
+                    token
+                )
+                .ConfigureAwait(false);
+            // The sender is accepted as the leader unless this node has a later term, even if the entries do not fit.
+            isAccepted = result.Term <= request.Term;
+            return result;
+        }
+        finally
+        {
+            if (isCurrent)
+            {
+                Contact.EndRequest(isAccepted ? leader : null);
+            }
+
+            if (isAccepted)
+            {
+                // Compare the state hash with the leader's. The watermark records the term and the commit index that
+                // the leader had: if it ever returns with less, its folder was rolled back.
+                States.CheckLeaderState(leader, request.State);
+                Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
+            }
+        }
+    }
+}

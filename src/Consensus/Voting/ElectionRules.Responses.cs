@@ -1,0 +1,69 @@
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Voting;
+
+// ElectionRules are the pure logic of elections. This part is the voter's side: how a node responds to a candidate.
+// The view is the node's state, and all times count from the node's start. From the main part: timeout is the election
+// timeout, _slot is about the duration of one election, and this node starts no campaign before _yieldsUntil.
+internal sealed partial class ElectionRules
+{
+    /// <summary>
+    /// Decides on a candidate's request. <c>Agree</c> grants a pre-vote. <c>Vote</c> grants nothing yet: the library
+    /// then decides by the term, the log and any earlier vote.
+    /// </summary>
+    public VoteVerdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
+    {
+        // A node that is being rebuilt has lost what it acknowledged, and never votes. One that started with an empty
+        // folder (New) may have lost it, so it votes only to bootstrap a cluster.
+        _hasSeenCandidateWithEntries |= request.LastIndex > 0;
+        var mayHaveLostEntries =
+            view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsClusterExists(view));
+        if (mayHaveLostEntries)
+        {
+            return VoteVerdict.Refuse;
+        }
+
+        // Other nodes have reported a committed entry that the candidate lacks, or a term in which this node may have
+        // voted before its folder was rolled back.
+        if (view.Floor?.Admits(request) == false)
+        {
+            return VoteVerdict.Refuse;
+        }
+
+        // A leader's chosen successor wins despite leader contact, unless its log is behind: then the leader has
+        // abandoned the hand-over. Its term must be the next one, or this node's if that was already raised.
+        var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
+        var isThisOrNextTerm = request.Term - view.Term is 0 or 1;
+        if (request.Kind == VoteKind.HandedOver && isUpToDate && isThisOrNextTerm)
+        {
+            return VoteVerdict.Vote;
+        }
+
+        // A working leader must not be disturbed. LastContactAt is null, and never recent, if no leader was heard.
+        var followsLiveLeader = !IsLeaderGone(view) && now - view.LastContactAt < timeout;
+        if (view.Leads || followsLiveLeader)
+        {
+            return VoteVerdict.Refuse;
+        }
+
+        if (request.Kind != VoteKind.PreVote)
+        {
+            return VoteVerdict.Vote;
+        }
+
+        // Ignore the term of a pre-vote: the only node whose log can win may be behind in its term.
+        if (!isUpToDate)
+        {
+            return VoteVerdict.Refuse;
+        }
+
+        DelayCampaign(now);
+        return VoteVerdict.Agree;
+    }
+
+    /// <summary>
+    /// Delays this node's own campaign after it has agreed to a candidate, because two candidates would split the
+    /// votes.
+    /// </summary>
+    public void DelayCampaign(TimeSpan now) => _yieldsUntil = now + (_slot * 2);
+}
