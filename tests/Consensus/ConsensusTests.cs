@@ -137,7 +137,7 @@ public sealed class ConsensusTests
             "the entry is appended",
             () => write.IsCompleted || leader.Status.LastIndex > last
         );
-        leader.Core.Proposer.TermApplied(leader.Status.Term + 1);
+        leader.Core.Proposer.OnTermApplied(leader.Status.Term + 1);
 
         // A leader that has stepped down before the write has not appended it.
         Assert.True(await write is Proposal.Unknown or Proposal.NotLeader);

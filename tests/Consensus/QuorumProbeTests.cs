@@ -95,7 +95,7 @@ public sealed class QuorumProbeTests
         while (true)
         {
             var asked = _asked.Value = [];
-            var isProven = await cluster.Core.Probe.TryProveAsync(cluster.Progress.Committed);
+            var isProven = await cluster.Core.Probe.TryConfirmLeadershipAsync(cluster.Progress.Committed);
             if (asked.Count > 0)
             {
                 return (isProven, asked);

@@ -106,6 +106,6 @@ public sealed class StateComparisonTests
     private void Apply(long index, UInt128 hash)
     {
         _applied = new AppliedPosition(index, 1, index, hash, 0);
-        _states.Applied(_applied);
+        _states.RecordApplied(_applied);
     }
 }

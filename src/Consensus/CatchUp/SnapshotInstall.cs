@@ -75,7 +75,7 @@ internal sealed partial class SnapshotInstall(
             }
 
             // Make Raft use the snapshot's list of members.
-            await raft.Adopt().ConfigureAwait(false);
+            await raft.AdoptNewestConfiguration().ConfigureAwait(false);
 
             // Wait for the deletion only if no reader still uses the old rows. Otherwise it finishes in the background.
             var removal = RemoveAsync(before, released.Task);

@@ -11,7 +11,7 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// <summary>
     /// The index of the newest configuration that this node knows, which it sends to the peers that it calls.
     /// </summary>
-    public long Newest => configurations.Newest(log).Index;
+    public long NewestIndex => configurations.Newest(log).Index;
 
     /// <summary>The newest configuration, committed or not.</summary>
     public ClusterConfiguration Current => configurations.Newest(log).Configuration;

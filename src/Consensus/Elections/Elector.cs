@@ -73,7 +73,7 @@ internal sealed partial class Elector(
     public Func<VoteFloor>? Floor { private get; set; }
 
     /// <summary>Why this node does not campaign, even on request; null when it may.</summary>
-    public string? Rejection => Locked(() => rules.Rejection(View));
+    public string? ReasonNotToCampaign => Locked(() => rules.ReasonNotToCampaign(View));
 
     /// <summary>The last responses of the other voters, as text for operators.</summary>
     public string LastResponses => Locked(() => _lastResponses);
@@ -94,7 +94,7 @@ internal sealed partial class Elector(
                 Disk = disk(),
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
-                LastLeader = contact.Last,
+                LastLeader = contact.LastLeader,
                 LastContactAt = contact.LastContactAt,
             };
         }

@@ -84,7 +84,7 @@ internal sealed partial class FailureDetector(
     }
 
     // Whether the node is the leader that this node has last heard from.
-    private bool IsLastLeader(string node) => contact.Last == node;
+    private bool IsLastLeader(string node) => contact.LastLeader == node;
 
     private static partial class Log
     {

@@ -14,7 +14,7 @@ internal sealed class LeaderContact(TimeProvider time)
     private string? _last;
 
     /// <summary>The name of the leader that this node last heard from; null if there was none.</summary>
-    public string? Last => Volatile.Read(ref _last);
+    public string? LastLeader => Volatile.Read(ref _last);
 
     /// <summary>The time since the node started.</summary>
     public TimeSpan Now => time.GetElapsedTime(_startedAt);
@@ -31,7 +31,7 @@ internal sealed class LeaderContact(TimeProvider time)
                 return Now;
             }
 
-            return Last is null ? null : time.GetElapsedTime(_startedAt, Volatile.Read(ref _lastContactAt));
+            return LastLeader is null ? null : time.GetElapsedTime(_startedAt, Volatile.Read(ref _lastContactAt));
         }
     }
 

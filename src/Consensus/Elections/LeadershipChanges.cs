@@ -79,7 +79,7 @@ internal sealed partial class LeadershipChanges(
         }
 
         // This node may be unable to campaign, for example because it is drained.
-        if (elector.Rejection is { } rejection)
+        if (elector.ReasonNotToCampaign is { } rejection)
         {
             return new LeadershipResult.Rejected($"{options.Self.Id} {rejection}");
         }

@@ -95,10 +95,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public long CostLimit => Core.Proposer.Admission?.MaxCost ?? long.MaxValue;
 
     /// <inheritdoc/>
-    public long LedTerm => Core.Known.LedTerm;
+    public long LedTerm => Core.KnownLeader.LedTerm;
 
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
-    public Task<string> Removed => Core.Configurations.Removed;
+    public Task<string> Removed => Core.ConfigurationWatch.Removed;
 
     /// <summary>The nodes that store the replicas of tables without a leader.</summary>
     internal IReplicaNodes ReplicaNodes => _parts.Replicas;
@@ -135,11 +135,11 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <inheritdoc/>
     public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) =>
-        Core.Known.Watch.WaitAsync(cancellation);
+        Core.KnownLeader.Watch.WaitAsync(cancellation);
 
     /// <inheritdoc/>
     public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
-        Core.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval * 2, cancellation);
+        Core.KnownLeader.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval * 2, cancellation);
 
     /// <inheritdoc/>
     public void Fail(StorageException failed) =>
@@ -187,28 +187,28 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <inheritdoc/>
     public ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation) =>
-        Core.Known.Watch.WaitForChangeAsync(known, limit, cancellation);
+        Core.KnownLeader.Watch.WaitForChangeAsync(known, limit, cancellation);
 
     /// <inheritdoc/>
-    public CancellationToken WhenReplaced(Member leader) => Core.Known.Watch.Replacement.WhenReplaced(leader);
+    public CancellationToken WhenReplaced(Member leader) => Core.KnownLeader.Watch.Replacement.WhenReplaced(leader);
 
     /// <inheritdoc/>
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>
-        Core.Changes.HandOverAsync(to, cancellation);
+        Core.LeadershipChanges.HandOverAsync(to, cancellation);
 
     /// <inheritdoc/>
     public ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation) =>
-        Core.Changes.FailOverAsync(cancellation);
+        Core.LeadershipChanges.FailOverAsync(cancellation);
 
     /// <inheritdoc/>
     public ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation) =>
-        Core.Changes.DrainAsync(drained, cancellation);
+        Core.LeadershipChanges.DrainAsync(drained, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => Core.Changes.LeadsSoonAsync(cancellation);
+    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => Core.LeadershipChanges.LeadsSoonAsync(cancellation);
 
     /// <inheritdoc/>
-    public ValueTask ResignAsync(CancellationToken cancellation) => Core.Changes.ResignAsync(cancellation);
+    public ValueTask ResignAsync(CancellationToken cancellation) => Core.LeadershipChanges.ResignAsync(cancellation);
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();

@@ -68,25 +68,25 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             progress,
             revisions,
             core.Proposer,
-            core.States,
+            core.StateComparison,
             options.Measures,
             time,
             stopOnStoreFailure
         )
         {
             Leads = () => raft.LeadsWithCommit,
-            TermApplied = core.Proposer.TermApplied,
+            TermApplied = core.Proposer.OnTermApplied,
             FirstWrite = storage.FirstWrite.Record,
         };
 
         // Tell Raft two indexes that were committed before this start, so that no leader replaces their entries.
-        raft.FirstWrite = storage.FirstWrite.Index;
+        raft.FirstWriteIndex = storage.FirstWrite.Index;
         raft.CommittedBeforeStart = storage.CommittedBeforeStart;
 
         // A commit wakes the apply loop. A caller that waits for it moves it off its low-priority thread.
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
-        Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
+        Forwarder = new ProposalForwarder(core.Peers, core.KnownLeader.Watch.Replacement, options);
         AdmitByDiskSpace(options, storage, core);
 
         // Snapshots.
@@ -122,7 +122,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                 snapshots,
                 snapshotRate,
                 () => votes.Term,
-                failed => core.Changes.FailAsync(failed, stopOnStoreFailure),
+                failed => core.LeadershipChanges.FailAsync(failed, stopOnStoreFailure),
                 stopOnStoreFailure,
                 options.Measures,
                 time,
@@ -138,11 +138,11 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             progress,
             configurations,
             core.Peers,
-            core.Known,
+            core.KnownLeader,
             core.Proposer,
             core.Elector,
             core.Contact,
-            core.States,
+            core.StateComparison,
             receiver,
             core.Rebuild,
             core.RollbackDetector,
@@ -238,15 +238,15 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             options.Protocols,
             options.StateVersion,
             Configuration: () => storage.Newest.Index,
-            Removed: (index, message) => Core.Configurations.OnRemovalReported(index, message)
+            Removed: (index, message) => Core.ConfigurationWatch.OnRemovalReported(index, message)
         )
         {
             Lineage = () => LineageOf(options, storage),
-            Testify = peer => new Testimony(
+            TestimonyFor = peer => new Testimony(
                 Committed: MarkOf(storage.Rows.Applied),
                 Seen: Core.Peers.Find(peer)?.Watermark.Mark ?? default
             ),
-            Testified = (peer, lineage, testimony) =>
+            OnTestimony = (peer, lineage, testimony) =>
                 Core.RollbackDetector.Receive(
                     peer,
                     testimony,
@@ -254,7 +254,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                 ),
             LacksWritesOf = lineage => storage.FirstWrite.LacksWritesOf(lineage, storage.Rows.Applied),
             // Called before a snapshot is installed, so that this node adopts the lineage of its sender.
-            Inherit = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
+            AdoptLineage = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
 
     /// <summary>Creates the part that receives a leader's snapshot, and the part that installs it.</summary>

@@ -102,7 +102,7 @@ internal sealed partial class PeerServer(
                 // time for its own lineage from the sender.
                 if (frame.Kind == FrameKind.SnapshotInstall)
                 {
-                    identity.Inherit?.Invoke(hello.Lineage);
+                    identity.AdoptLineage?.Invoke(hello.Lineage);
                 }
 
                 var response = await RespondAsync(
@@ -192,14 +192,14 @@ internal sealed partial class PeerServer(
     /// </summary>
     private Frame.WelcomeBody ExchangeTestimonies(in Frame.HelloBody hello, ushort protocol)
     {
-        identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
+        identity.OnTestimony?.Invoke(hello.From, hello.Lineage, hello.Testimony);
         return new Frame.WelcomeBody(
-            clocks.Now,
+            clocks.WallClockMs,
             protocol,
             identity.StateVersion,
             identity.Lineage(),
-            clocks.Confirmed,
-            identity.Testify(hello.From)
+            clocks.ClusterTimeMs,
+            identity.TestimonyFor(hello.From)
         );
     }
 
@@ -325,7 +325,7 @@ internal sealed partial class PeerServer(
                         // Free is -1 if this node does not monitor its disk.
                         Free = diskSpace?.Free ?? -1,
                         IsLow = diskSpace?.IsLow ?? false,
-                        Clock = clocks.Now,
+                        Clock = clocks.WallClockMs,
                     }
                 );
 
@@ -343,8 +343,8 @@ internal sealed partial class PeerServer(
                     FrameKind.ConfirmReply,
                     readIndex.Index,
                     readIndex.LastIndex,
-                    clocks.Now,
-                    clocks.Confirmed
+                    clocks.WallClockMs,
+                    clocks.ClusterTimeMs
                 );
 
             case (PeerChannel.Orders, FrameKind.TakeOver):

@@ -58,7 +58,7 @@ internal sealed partial class RaftCore
         if (isCurrent)
         {
             Contact.BeginRequest();
-            Configurations.RecordLeaderCommit(request.Committed);
+            ConfigurationWatch.RecordLeaderCommit(request.Committed);
         }
 
         try
@@ -88,7 +88,7 @@ internal sealed partial class RaftCore
             {
                 // Compare the state hash with the leader's. The watermark records the term and the commit index that
                 // the leader had: if it ever returns with less, its folder was rolled back.
-                States.CheckLeaderState(leader, request.State);
+                StateComparison.CheckLeaderState(leader, request.State);
                 Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
             }
         }

@@ -75,7 +75,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         {
             AuditTrail = persistent,
         };
-        var knownLeader = Known = new KnownLeader(options, raft, persistent, peers);
+        var knownLeader = KnownLeader = new KnownLeader(options, raft, persistent, peers);
         var rebuild = Rebuild = new Rebuild(
             storage,
             peers,
@@ -115,7 +115,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             options,
             time
         );
-        var states = States = new StateComparison(() => storage.Applied, options.Measures, stop);
+        var states = StateComparison = new StateComparison(() => storage.Applied, options.Measures, stop);
 
         // Elections.
         Contact = new LeaderContact(time);
@@ -127,7 +127,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(raft, log, peers, Proposer, knownLeader.Watch, () => persistent.LeaderTerm, options);
-        Changes = new LeadershipChanges(
+        LeadershipChanges = new LeadershipChanges(
             options,
             persistent,
             peers,
@@ -142,7 +142,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             logger
         );
         _linkWarmer = new PeerLinkWarmer(peers, options);
-        Reachability = new LeaderReachability(options, knownLeader, peers, Contact, Changes, time, logger);
+        Reachability = new LeaderReachability(options, knownLeader, peers, Contact, LeadershipChanges, time, logger);
         RollbackDetector = new RollbackDetector(
             log,
             votes,
@@ -154,7 +154,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
-        Configurations = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
+        ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
         Membership = new MembershipChanges(
             self,
@@ -165,8 +165,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
             configurations,
             peers,
             membershipRules,
-            adopt: Configurations.AdoptAsync,
-            handOver: cancellation => Changes.HandOverAsync(to: null, cancellation),
+            adopt: ConfigurationWatch.AdoptAsync,
+            handOver: cancellation => LeadershipChanges.HandOverAsync(to: null, cancellation),
             options.StateVersion,
             settleTime: timeout * 2,
             time,
@@ -189,9 +189,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
         peers.Factory = member =>
         {
             var link = member.Id == self ? null : linkTo(member);
-            return new PeerMember(member, link, () => votes.Term, () => states.Now, options, time)
+            return new PeerMember(member, link, () => votes.Term, () => states.Current, options, time)
             {
-                Granted = quorum.Granted,
+                OnVoteGranted = quorum.RecordVote,
                 Candidate = Elector,
                 RoundTrips = link is null ? null : new RoundTripWatch(member.Id, options, time, logger),
                 Snapshots = link is null ? null : SnapshotSenderFactory?.Invoke(member, link),
@@ -220,7 +220,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public RaftNode Raft { get; }
 
     /// <summary>The leader as this node knows it.</summary>
-    public KnownLeader Known { get; }
+    public KnownLeader KnownLeader { get; }
 
     /// <summary>Refills this node from the others after it has lost its data.</summary>
     public Rebuild Rebuild { get; }
@@ -238,7 +238,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public Proposer Proposer { get; }
 
     /// <summary>Compares this node's state hash with the leader's.</summary>
-    public StateComparison States { get; }
+    public StateComparison StateComparison { get; }
 
     /// <summary>When this node last heard from a leader, for the election timeout.</summary>
     public LeaderContact Contact { get; }
@@ -250,7 +250,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public HandOver HandOver { get; }
 
     /// <summary>Makes the deliberate changes of leader, such as a hand-over or a drain.</summary>
-    public LeadershipChanges Changes { get; }
+    public LeadershipChanges LeadershipChanges { get; }
 
     /// <summary>Checks that followers can connect to the leader. Only a host with real connections starts it.</summary>
     public LeaderReachability Reachability { get; }
@@ -262,7 +262,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public CallerMembership Callers { get; }
 
     /// <summary>Tells the library which members vote, and detects this node's removal.</summary>
-    public ConfigurationWatch Configurations { get; }
+    public ConfigurationWatch ConfigurationWatch { get; }
 
     public MembershipChanges Membership { get; }
 
@@ -282,7 +282,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>
     public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
     {
-        await Known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
+        await KnownLeader.WaitForFirstCommitAsync(token).ConfigureAwait(false);
         return await LeaderIndex.GetAsync(token).ConfigureAwait(false) is { } index
             ? new ReadIndexReply(index, _storage.Log.LastIndex)
             : null;
@@ -307,7 +307,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Elector.Start();
         Rebuild.Start();
         _membershipManager.Start();
-        Configurations.CheckForRemoval(Progress.Committed);
+        ConfigurationWatch.CheckForRemoval(Progress.Committed);
     }
 
     /// <summary>Stops following and leading.</summary>
@@ -323,7 +323,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await Changes.DisposeAsync().ConfigureAwait(false);
+        await LeadershipChanges.DisposeAsync().ConfigureAwait(false);
         await StopElectionsAsync().ConfigureAwait(false);
         await _membershipManager.DisposeAsync().ConfigureAwait(false);
         await Rebuild.DisposeAsync().ConfigureAwait(false);
@@ -353,21 +353,21 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Sets the callbacks from earlier components to later ones. None is called before the start.</summary>
     private void SetCallbacks(VoterMatches matches, ILogger logger)
     {
-        Versions.Change = ChangeUnlessPausedAsync;
+        Versions.ChangeConfiguration = ChangeUnlessPausedAsync;
 
         // The floor is what a candidate's log and term must reach to get the vote of a node that was rolled back.
         Elector.Floor = () => RollbackDetector.Floor;
         // A node with an empty folder votes only to bootstrap a cluster. With that vote it stops being new, and counts
         // as intact.
         Persistent.BeforeVote = Rebuild.MarkEstablished;
-        Raft.Adopt = Configurations.AdoptNewestAsync;
+        Raft.AdoptNewestConfiguration = ConfigurationWatch.AdoptNewestAsync;
         Raft.OnMembersLeft = _feeds.OnMembersLeft;
         Progress.OnCommit(() =>
         {
             Committed?.Invoke();
-            Known.Watch.Refresh();
+            KnownLeader.Watch.Refresh();
             _feeds.Wake();
-            Configurations.CheckForRemoval(Progress.Committed);
+            ConfigurationWatch.CheckForRemoval(Progress.Committed);
         });
         Raft.LeaderChanged += (_, leader) =>
         {
@@ -375,12 +375,12 @@ internal sealed partial class RaftCore : IAsyncDisposable
             if (leader is { IsRemote: false })
             {
                 Membership.OnElected();
-                Changes.OnElected();
+                LeadershipChanges.OnElected();
             }
 
             // Wake everything that waits on the former leadership, or depends on who leads.
             matches.CheckTerm();
-            Known.Watch.Refresh();
+            KnownLeader.Watch.Refresh();
             _feeds.StartFeeds();
             Elector.Evaluate();
         };

@@ -70,7 +70,7 @@ internal sealed class ConfigurationWatch(
     public void OnRemovalReported(long index, string message)
     {
         // Ignore the report if this node knows a later configuration, which may have added it again.
-        if (index >= callers.Newest)
+        if (index >= callers.NewestIndex)
         {
             _removed.TrySetResult(message);
         }

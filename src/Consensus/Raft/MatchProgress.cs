@@ -12,7 +12,7 @@ internal sealed class MatchProgress
     private long _index;
 
     /// <summary>The last index that the member has; 0 when that is not known in this term.</summary>
-    public long In(long term) => Volatile.Read(ref _term) == term ? Volatile.Read(ref _index) : 0;
+    public long IndexInTerm(long term) => Volatile.Read(ref _term) == term ? Volatile.Read(ref _index) : 0;
 
     /// <summary>Records that the member has everything up to an index.</summary>
     /// <returns>Whether the match index rose.</returns>

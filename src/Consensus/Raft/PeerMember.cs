@@ -63,7 +63,7 @@ internal sealed partial class PeerMember(
     public SnapshotSender? Snapshots { get; init; }
 
     /// <summary>Called with the term and this member's name when it votes for this node, before that counts.</summary>
-    public Action<long, string>? Granted { get; init; }
+    public Action<long, string>? OnVoteGranted { get; init; }
 
     /// <summary>Raised when this member's match index rises.</summary>
     public event Action? Matched;
@@ -89,7 +89,7 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>The last index that it is known to have on disk, in a leader's term; 0 if that is unknown.</summary>
-    public long MatchIndex(long term) => _match.In(term);
+    public long MatchIndex(long term) => _match.IndexInTerm(term);
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
     public PeerDiskSpace? DiskSpace => Volatile.Read(ref _diskSpace);
@@ -105,7 +105,7 @@ internal sealed partial class PeerMember(
     /// <summary>Called when the member is added to the library's list of voters.</summary>
     public void Attach(RaftNode to) => _node = to;
 
-    public void Contacted() => Volatile.Write(ref _contactAt, time.GetTimestamp());
+    public void RecordContact() => Volatile.Write(ref _contactAt, time.GetTimestamp());
 
     /// <summary>Requests its vote or pre-vote, after the previous request has ended.</summary>
     /// <returns>Its response; null when it gave none, or the request was no longer needed by then.</returns>
@@ -138,7 +138,7 @@ internal sealed partial class PeerMember(
         var isYes = voters.Contains(member.Id);
         if (isYes)
         {
-            Granted?.Invoke(term, member.Id);
+            OnVoteGranted?.Invoke(term, member.Id);
         }
 
         return new Result<bool> { Term = term, Value = isYes };
@@ -240,7 +240,7 @@ internal sealed partial class PeerMember(
 
             // Heartbeats are the usual samples. A pre-vote counts only if several samples in a row are slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
-            Contacted();
+            RecordContact();
             SetStatus(ClusterMemberStatus.Available);
             return reply;
         }

@@ -17,7 +17,7 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     private long _votesTerm;
 
     /// <summary>Records a member's vote for this node.</summary>
-    public void Granted(long term, string voter)
+    public void RecordVote(long term, string voter)
     {
         lock (_gate)
         {

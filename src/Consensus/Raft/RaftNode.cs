@@ -98,13 +98,13 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>
     /// The log index of the first write in the cluster's history, if it was committed before this start; otherwise 0.
     /// </summary>
-    public long FirstWrite { private get; set; }
+    public long FirstWriteIndex { private get; set; }
 
     /// <summary>An index that was committed before this start, though the rows may have lost it in a crash.</summary>
     public long CommittedBeforeStart { private get; set; }
 
     /// <summary>Applies the log's newest configuration. Called when a leader's request may have changed it.</summary>
-    public Func<Task> Adopt { get; set; } = static () => Task.CompletedTask;
+    public Func<Task> AdoptNewestConfiguration { get; set; } = static () => Task.CompletedTask;
 
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken token = default)
@@ -125,7 +125,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 );
         }
 
-        await Adopt().ConfigureAwait(false);
+        await AdoptNewestConfiguration().ConfigureAwait(false);
         await base.StartAsync(token).ConfigureAwait(false);
         StartFollowing();
     }
@@ -231,7 +231,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             // this node may lead, and already use a configuration that it is about to append.
             if (result.Term <= term)
             {
-                await Adopt().ConfigureAwait(false);
+                await AdoptNewestConfiguration().ConfigureAwait(false);
             }
 
             return result;
@@ -320,12 +320,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     private bool ReplacesCommitted(LogEntry[] entries)
     {
-        var committed = Math.Max(Math.Max(FirstWrite, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
+        var committed = Math.Max(Math.Max(FirstWriteIndex, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
             // An entry differs if the log has another term at its index (Contradicts). But two histories can have the
             // same terms, so also check that the entry at the index of this node's first write is a write.
-            var lacksWrite = entries[at].Index == FirstWrite && entries[at].Kind != LogEntryKind.Command;
+            var lacksWrite = entries[at].Index == FirstWriteIndex && entries[at].Kind != LogEntryKind.Command;
             if (lacksWrite || (AuditTrail is PersistentLog log && log.Contradicts(entries[at])))
             {
                 return true;

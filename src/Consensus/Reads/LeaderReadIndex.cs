@@ -38,7 +38,7 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
         if (
             committed == _announced
             && committed == log.LastIndex
-            && await probe.TryProveAsync(committed).ConfigureAwait(false)
+            && await probe.TryConfirmLeadershipAsync(committed).ConfigureAwait(false)
         )
         {
             return committed;

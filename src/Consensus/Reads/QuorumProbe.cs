@@ -30,7 +30,7 @@ internal sealed class QuorumProbe(
 
     /// <summary>Whether a majority has followed this node at some moment after the call.</summary>
     /// <param name="committed">The commit index, taken before the call.</param>
-    public async ValueTask<bool> TryProveAsync(long committed)
+    public async ValueTask<bool> TryConfirmLeadershipAsync(long committed)
     {
         var term = raft.Term;
         var members = configurations.Newest(log);

@@ -99,7 +99,7 @@ internal sealed partial class LogCompactor(
         // the disk is low. And the entries after a snapshot that is being sent stay, because its receiver needs them.
         var firstNotFlushed = persisted.Index + 1;
         var firstOfTail = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        var firstAfterSentSnapshot = (snapshots.Lowest + 1) ?? long.MaxValue;
+        var firstAfterSentSnapshot = (snapshots.LowestIndex + 1) ?? long.MaxValue;
         var dropBefore = Math.Min(firstNotFlushed, Math.Min(firstOfTail, firstAfterSentSnapshot));
         var firstIndex = log.FirstIndex;
         if (dropBefore > firstIndex)

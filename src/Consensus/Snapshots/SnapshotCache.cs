@@ -34,7 +34,7 @@ internal sealed class SnapshotCache(
     /// <summary>
     /// The lowest index of any copy; null when there is none. The log must keep the entries after it.
     /// </summary>
-    public long? Lowest
+    public long? LowestIndex
     {
         get
         {

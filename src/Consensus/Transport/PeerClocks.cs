@@ -18,10 +18,10 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     private int _isLocalSkewed;
 
     /// <summary>This machine's wall clock, in milliseconds since 1970.</summary>
-    public long Now => clock.Wall.ToUnixTimeMilliseconds();
+    public long WallClockMs => clock.Wall.ToUnixTimeMilliseconds();
 
     /// <summary>Cluster time, in milliseconds since 1970; 0 until two wall clocks have agreed with it.</summary>
-    public long Confirmed => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
+    public long ClusterTimeMs => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
     /// <summary>The current timestamp. Read it before a request, and pass it to <see cref="Observe"/>.</summary>
     public long Timestamp => clock.GetTimestamp();
@@ -32,7 +32,7 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// Its clock, in milliseconds since 1970, at some moment between the request and the response; 0 if it sent none.
     /// </param>
     /// <param name="requestedAt"><see cref="Timestamp"/> when the request was sent.</param>
-    /// <param name="confirmed">Its <see cref="Confirmed"/>; 0 if it sent none.</param>
+    /// <param name="confirmed">Its <see cref="ClusterTimeMs"/>; 0 if it sent none.</param>
     public void Observe(string peer, long reported, long requestedAt, long confirmed = 0)
     {
         if (TimeOf(reported) is not { } wall)

@@ -283,7 +283,7 @@ internal sealed partial class PeerConnection(
             identity.Protocols,
             identity.ClusterId,
             channel,
-            clocks.Now,
+            clocks.WallClockMs,
             identity.NodeId,
             to.Id,
             // The index of the newest configuration that this node knows.
@@ -291,7 +291,7 @@ internal sealed partial class PeerConnection(
             identity.StateVersion,
             identity.Lineage(),
             // The testimony: how far this node has seen the other's log reach, by which that detects a rollback.
-            identity.Testify(to.Id)
+            identity.TestimonyFor(to.Id)
         );
 
     /// <summary>
@@ -305,7 +305,7 @@ internal sealed partial class PeerConnection(
         socket.Lineage = welcome.Lineage;
         host.RecordSuccess(socket.Remote);
         clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
-        identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
+        identity.OnTestimony?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
         onWelcome(welcome);
     }
 

@@ -143,7 +143,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <returns>The reason to decline; null when it campaigns.</returns>
     public string? AcceptTakeOver(long term, in NodeView view, TimeSpan now)
     {
-        if (Rejection(view) is { } rejection)
+        if (ReasonNotToCampaign(view) is { } rejection)
         {
             return rejection;
         }
@@ -181,7 +181,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     }
 
     /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
-    public string? Rejection(in NodeView view) => Disqualification(view) ?? (IsDrained ? "is drained" : null);
+    public string? ReasonNotToCampaign(in NodeView view) => Disqualification(view) ?? (IsDrained ? "is drained" : null);
 
     /// <summary>
     /// Since when the node has had no leader: its last leader contact, the end of its own leadership, or its start.

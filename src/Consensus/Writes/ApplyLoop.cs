@@ -252,7 +252,7 @@ internal sealed class ApplyLoop(
         }
 
         // Record the state hash, to compare it with the leader's.
-        states.Applied(machine.Applied);
+        states.RecordApplied(machine.Applied);
         // If the pool has taken over meanwhile, a caller waits, and the pool wakes it in ApplyCommitted.
         if (_runner == runner)
         {
@@ -264,7 +264,7 @@ internal sealed class ApplyLoop(
         if (entry.Kind == LogEntryKind.Command)
         {
             // If this node proposed the entry, its writers get their results now.
-            proposer.Applied(entry, outcomes, started);
+            proposer.OnEntryApplied(entry, outcomes, started);
         }
     }
 }

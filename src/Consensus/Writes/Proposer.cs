@@ -219,7 +219,7 @@ internal sealed partial class Proposer(
     /// <param name="entry">The entry.</param>
     /// <param name="outcomes">What each of its transactions did.</param>
     /// <param name="started">When its application began.</param>
-    public void Applied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long started)
+    public void OnEntryApplied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long started)
     {
 #if CHAOS
         // A replaced entry's own index goes to the new leader's empty entry, which completes no batch.
@@ -296,7 +296,7 @@ internal sealed partial class Proposer(
     /// the batches of those terms end now. Otherwise a deposed leader's callers would wait until their deadlines. Their
     /// outcome is unknown, because this node may have received their entry inside a snapshot.
     /// </summary>
-    public void TermApplied(long term)
+    public void OnTermApplied(long term)
     {
         if (term <= _appliedTerm)
         {
@@ -324,7 +324,7 @@ internal sealed partial class Proposer(
     }
 
     /// <summary>
-    /// Appends a batch as one entry, and replicates it. Its callers get their results from <see cref="Applied"/>.
+    /// Appends a batch as one entry, and replicates it. Its callers get their results from <see cref="OnEntryApplied"/>.
     /// </summary>
     private async Task ReplicateAsync(Batch batch)
     {

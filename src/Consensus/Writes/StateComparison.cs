@@ -25,7 +25,7 @@ internal sealed class StateComparison(
     private (string Leader, StateAt State) _pendingCheck = ("", default);
 
     /// <summary>This node's current state, which it sends to the others when it leads.</summary>
-    public StateAt Now =>
+    public StateAt Current =>
         applied() is { Index: > 0 } position ? new StateAt(position.Index, position.StateHash) : default;
 
     /// <summary>
@@ -46,7 +46,7 @@ internal sealed class StateComparison(
     }
 
     /// <summary>Records the state after an applied entry.</summary>
-    public void Applied(in AppliedPosition position)
+    public void RecordApplied(in AppliedPosition position)
     {
         lock (_gate)
         {
@@ -74,7 +74,7 @@ internal sealed class StateComparison(
             // The ring lacks the entry at startup, or after a snapshot. The current state may then be of that entry.
             if (localState.Index != leaderState.Index)
             {
-                localState = Now;
+                localState = Current;
             }
 
             if (localState.Index == leaderState.Index)

@@ -64,7 +64,7 @@ internal sealed class StateVersionGate(
     /// <summary>
     /// Changes the configuration. It is set later, because that needs the proposer, which needs this gate.
     /// </summary>
-    public Func<MemberChange, CancellationToken, ValueTask<MembershipResponse>> Change { private get; set; } =
+    public Func<MemberChange, CancellationToken, ValueTask<MembershipResponse>> ChangeConfiguration { private get; set; } =
         static (_, _) => new(new MembershipResponse.NotLeader());
 
     /// <summary>
@@ -104,7 +104,7 @@ internal sealed class StateVersionGate(
                 // Session tokens may include the origin only if it is in the log before every write.
                 PrecedesWrites = await HasNoWritesAsync(cancellation).ConfigureAwait(false),
             };
-            var response = await Change(raise, cancellation).ConfigureAwait(false);
+            var response = await ChangeConfiguration(raise, cancellation).ConfigureAwait(false);
             if (response is MembershipResponse.Done)
             {
                 _mayBeNew = false;
@@ -173,7 +173,7 @@ internal sealed class StateVersionGate(
     }
 
     private ValueTask<MembershipResponse> RaiseAsync(int version, CancellationToken cancellation) =>
-        Change(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
+        ChangeConfiguration(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
 
     /// <summary>
     /// Runs before a node's first write, so that a new cluster gets its state version and its origin before any write.

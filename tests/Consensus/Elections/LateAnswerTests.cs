@@ -24,8 +24,8 @@ public sealed class LateAnswerTests
 
         while (cluster.Raft.IsLeading)
         {
-            await cluster.Core.Known.Watch.WaitForChangeAsync(
-                cluster.Core.Known.Leader,
+            await cluster.Core.KnownLeader.Watch.WaitForChangeAsync(
+                cluster.Core.KnownLeader.Leader,
                 TimeSpan.FromSeconds(1),
                 Cancellation
             );

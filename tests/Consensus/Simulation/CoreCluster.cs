@@ -129,7 +129,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
     {
         if (_nodes[leader] is { IsUp: true } node)
         {
-            _background.Add(node.Core.Changes.HandOverAsync(History.NameOf(heir), node.Ended).AsTask());
+            _background.Add(node.Core.LeadershipChanges.HandOverAsync(History.NameOf(heir), node.Ended).AsTask());
         }
     }
 

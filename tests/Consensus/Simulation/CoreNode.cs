@@ -161,7 +161,7 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
                 {
                     var count = EntryCodec.ReadHeader(entry.Payload.Span).Count;
                     Outcome[] outcomes = [.. Enumerable.Repeat(new Outcome.Written(index, 1), count)];
-                    Core.Proposer.Applied(entry, outcomes, TimeProvider.System.GetTimestamp());
+                    Core.Proposer.OnEntryApplied(entry, outcomes, TimeProvider.System.GetTimestamp());
                 }
             }
         }

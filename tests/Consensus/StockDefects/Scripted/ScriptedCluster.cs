@@ -61,7 +61,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             Progress,
             new ProgressGate(0),
             Proposer,
-            _core.States,
+            _core.StateComparison,
             options.Measures,
             TimeProvider.System,
             Stop
@@ -147,7 +147,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     /// <summary>Starts n1, which counts by the members it began with, whatever its log says.</summary>
     public async Task StartWithFirstMembersAsync()
     {
-        Raft.Adopt = () => Task.CompletedTask;
+        Raft.AdoptNewestConfiguration = () => Task.CompletedTask;
         await Raft.AdoptAsync(ClusterConfiguration.Initial(_members), () => true);
         await _core.StartAsync(() => { }, Cancellation);
     }
