@@ -66,11 +66,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var winners = ConflictRecord.WinnersOf(received);
         var isReplacedHere = IsReplacedHere(lost.Stamp, winners);
 
-        // There are two exceptions. In a table that merges by columns, the site that wrote a version is always
-        // believed: the merge here may have stored only a later lost write of that site in its place. And a version
-        // that is stored already must get its further winners.
-        var isSendersOwnWrite = IsWrittenBy(lost, sender) && table.MergesByColumns;
-        if (isSendersOwnWrite || IsStored(lost.Stamp) || !isReplacedHere)
+        // In a table that merges by columns, a write can look replaced although it has lost: a merge stores only the
+        // latest lost write of each origin. So there the site that wrote the version is always believed.
+        var mustBelieveSender = IsWrittenBy(lost, sender) && table.MergesByColumns;
+
+        // If the version is stored already, nothing can return, and Store only adds its further winners.
+        if (mustBelieveSender || IsStored(lost.Stamp) || !isReplacedHere)
         {
             Store(lost, winners);
         }
@@ -164,11 +165,15 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// The stored lost versions that an incoming write may have replaced. Instead of scanning all of them, this looks
     /// up the last write of each origin in the local version vector and in the incoming one.
     /// </summary>
+    /// <remarks>
+    /// Example: B's write at time 5 has lost here. If B replaces it at time 7, the local vector still has {B: 5}, which
+    /// finds it. If C replaces it, the incoming vector has {B: 5}, which finds it even if the local one has moved on.
+    /// </remarks>
     private List<SharedRecord> FindReplaceable(RowVersions local, RowVersions remote)
     {
         var candidates = new List<Row?>();
-        // An incoming entry matters only if the local row has seen a later write of that origin. Any other entry equals
-        // the local one, or is too new to have lost here.
+        // Take only the incoming entries that are older than the local ones. An equal one would repeat a lookup, and a
+        // newer one is a write that has not been here, and so can't have lost here.
         var olderRemoteEntries = remote.Seen.Origins.Where(entry =>
             local.Seen.Has(Stamp.At(entry.Number + 1, entry.Origin))
         );

@@ -40,6 +40,16 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>Whether the row stays on its lease. If so, a client's lease is recorded in its expiries.</summary>
+    /// <remarks>
+    /// If it does not stay, the caller chooses a lease by the merged expiry, which may be the same one. The cases:
+    /// <list type="number">
+    /// <item>The row has no lease, or is deleted: there is nothing to keep.</item>
+    /// <item>The lease is not known as a client's. It stays only if the row has no expiry before or after, and has got
+    /// nothing from other sites.</item>
+    /// <item>It is a client's lease. It stays if the merged row names it, or if the row has
+    /// got neither a deadline nor anything else from other sites.</item>
+    /// </list>
+    /// </remarks>
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     /// <param name="local">The row before the merge.</param>
     /// <param name="localExpiries">Its expiries.</param>
@@ -63,16 +73,16 @@ internal readonly partial struct RowMerge
         var expiryBefore = localExpiries.OfRow(local);
         var expiryAfter = expiries.OfRow(result);
 
-        // clientLease is "never" for the lease of a put with a TTL, and for all leases before version 3 of the rules.
+        // Case 2. clientLease is "never" for the lease of a put with a TTL, and for all leases before version 3 of the
+        // rules.
         var isOnClientLease = !clientLease.IsNever;
         if (!isOnClientLease)
         {
-            // If the row has or gets an expiry, the caller chooses the lease by that, which may be the same one.
             var isEndKnownOnlyHere = expiryBefore.IsNever && expiryAfter.IsNever;
             return isEndKnownOnlyHere && HasNothingFromOtherSites(local, result);
         }
 
-        // Another site's patch keeps the row's lease, so the merged row then names this very lease.
+        // Case 3. Another site's patch keeps the row's lease, so the merged row then names this very lease.
         var namesSameLease = expiryAfter == clientLease;
         if (namesSameLease || (!expiryAfter.IsTimed && HasNothingFromOtherSites(local, result)))
         {

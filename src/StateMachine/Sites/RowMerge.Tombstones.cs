@@ -45,18 +45,23 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>Accepts a row none of whose versions was deleted here.</summary>
+    /// <remarks>
+    /// The row gets a record, and later merges check only that record's vector, no longer the table's. That is a risk
+    /// if the writer did not know of a forgotten delete. Example: the restored site B, which still has the deleted a1,
+    /// writes b1 under its new origin. Later it passes on a1 too. Unless the record of b1 includes the table's vector,
+    /// a1 then looks like a new concurrent version, and returns.
+    /// </remarks>
     private RowVersions AcceptNewRow(RowVersions remote, VersionVector forgotten)
     {
+        // A restored site writes under a new origin, which no forgotten tombstone has seen.
         var mayBeFromRestoredSite =
             shared.UsesRulesV3 && remote.Versions.Any(version => !HasOrigin(forgotten, version.Stamp.Origin));
         if (!mayBeFromRestoredSite)
         {
-            // An unchanged record need not be sent back to its sender.
+            // Keep the record exactly as it was received, so that it need not be sent back to its sender.
             return remote;
         }
 
-        // A restored site may later send old, deleted versions of this row. The row has a record by then, so only the
-        // record's vector is checked. It must therefore include the table's.
         return RowVersions.Of(remote.Seen.With(forgotten), remote.Versions);
     }
 
@@ -72,10 +77,9 @@ internal readonly partial struct RowMerge
             Losses.Store(version);
         }
 
-        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. Otherwise:
-        // - Other deleted versions of the row could return.
-        // - The row's lost versions could be dropped, because the delete would seem to have replaced them before its
-        //   writer knew that they had lost.
+        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. That keeps
+        // other deleted versions of the row from returning. It also shows that the delete knew the writes that won
+        // earlier conflicts. A write that seems not to know them makes all sites drop the versions that lost to them.
         var seen = shared.UsesRulesV2 ? remote.Seen.With(forgotten) : remote.Seen;
         var remaining = RowVersions.Of(seen, remote.Versions.Where(version => !forgotten.Has(version.Stamp)));
         if (remaining.Newest is not null || deleted.Count == 0)

@@ -218,10 +218,11 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return true;
         }
 
-        // A merge would leave the versions as they are. Check whether it would change the expiries: those of the live
-        // versions, to which AfterMerge adds those of the writes that stay expired.
+        // The versions would stay as they are, but the other record may have a later deadline for one. So compute the
+        // expiries as a merge would: first those of the live versions, and then those of the writes that stay expired.
         var ofLiveVersions = Expiries.With(other.Expiries).RetainOnly(Versions);
-        return !ExpiredWrites.AfterMerge(ofLiveVersions, Versions, this, other).IsSame(Expiries);
+        var mergedExpiries = ExpiredWrites.AfterMerge(ofLiveVersions, Versions, this, other);
+        return !mergedExpiries.IsSame(Expiries);
     }
 
     /// <summary>Undoes <see cref="ToStored"/>: fills the newest version with the row's value.</summary>
@@ -255,9 +256,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>The versions, plus those that have expired here and that another site has kept alive.</summary>
     private RowVersions RevivedBy(SharedRecord other, bool revives)
     {
+        // An expired write is kept in one of two ways. Usually it has left the versions, and only Expiries lists it.
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
 
-        // A row's only version does not vanish when it expires, but becomes a tombstone with the same stamp.
+        // But if it was the row's only version, it has become a tombstone with the same stamp.
         var isExpiredTombstone = IsTombstone && Expiries.IsExpiredVersion(Versions.Newest!);
         return isExpiredTombstone ? ReviveTombstone(row, Versions.Newest!.Stamp, other) : row;
     }

@@ -79,13 +79,13 @@ internal static class ShareCommand
                     var rule =
                         context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
                     var before = await FindAsync(client, table, context.Cancellation);
-                    // Rows from before the sharing may collide with those of another site, where sums would add up.
-                    // Sites is null while the table is not shared.
-                    var risksRows =
+                    // A table that is not shared yet (Sites is null) may have rows that another site has too. They are
+                    // then merged: their sums add up, and other values may lose. With --add-sums the user accepts that.
+                    var mayCollide =
                         before is { Sites: null }
                         && !context.Parsed.GetValue(addSums)
                         && await HasRowsAsync(client, table, context.Cancellation);
-                    var sharing = new Sharing(table, before, rule, risksRows);
+                    var sharing = new Sharing(table, before, rule, mayCollide);
                     if (RejectSums(context, sharing) is { } rejected)
                     {
                         return rejected;
@@ -95,22 +95,7 @@ internal static class ShareCommand
                         context,
                         client,
                         table,
-                        found =>
-                            found with
-                            {
-                                // A table that is shared for the first time starts with this site.
-                                Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
-                                Conflicts = rule ?? found.Conflicts,
-                                Columns =
-                                    sharing.DropsRules && found.Columns is { } columns
-                                        ? [.. columns.Select(static column => column with { Merge = null })]
-                                        : found.Columns,
-                                // The rule "home" needs homes. Without --home, this site is the home of all rows.
-                                Home =
-                                    specifiedHomes.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
-                                        ? HomesOf(specifiedHomes, sites.Name)
-                                        : found.Home,
-                            }
+                        found => SharedDefinition(found, sharing, sites.Name, others, specifiedHomes)
                     );
                     if (code == ExitCodes.Ok)
                     {
@@ -153,8 +138,8 @@ internal static class ShareCommand
 
                     // Warn if unsharing has removed the columns' merge rules.
                     if (
-                        RulesOf(before).Count > 0
-                        && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0
+                        ColumnRulesOf(before).Count > 0
+                        && ColumnRulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0
                     )
                     {
                         await WarnLostRulesAsync(
@@ -241,11 +226,38 @@ internal static class ShareCommand
     }
 
     /// <summary>
-    /// Fails the command if sharing could count a sum column twice, and returns the exit code. Returns null if the
-    /// table may be shared.
+    /// Returns a table's definition with the sites, the conflict rule and the homes that the user has asked for.
+    /// </summary>
+    private static TableDefinition SharedDefinition(
+        TableDefinition found,
+        Sharing sharing,
+        string localSite,
+        List<string> otherSites,
+        string[] specifiedHomes
+    )
+    {
+        // The rule "home" needs homes. Without --home, this site is the home of all rows.
+        var needsDefaultHome = found.Home is null && sharing.Rule == ConflictRule.Home;
+        return found with
+        {
+            // A table that is shared for the first time starts with this site.
+            Sites = [.. (found.Sites ?? [localSite]).Union(otherSites)],
+            Conflicts = sharing.Rule ?? found.Conflicts,
+            // Columns can have merge rules, such as "sum", only under the conflict rule "merge".
+            Columns =
+                sharing.DropsColumnRules && found.Columns is { } columns
+                    ? [.. columns.Select(static column => column with { Merge = null })]
+                    : found.Columns,
+            Home = specifiedHomes.Length > 0 || needsDefaultHome ? HomesOf(specifiedHomes, localSite) : found.Home,
+        };
+    }
+
+    /// <summary>
+    /// Fails the command if sharing could count a sum column twice, and returns the exit code: the table's rows may
+    /// collide with another site's, and one of its columns is a sum and stays one. Returns null if it may be shared.
     /// </summary>
     private static int? RejectSums(CommandContext context, Sharing sharing) =>
-        sharing is { RisksRows: true, DropsRules: false }
+        sharing is { MayCollide: true, DropsColumnRules: false }
         && sharing.Before?.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
             ? context.Fail(
                 ExitCodes.Rejected,
@@ -258,8 +270,8 @@ internal static class ShareCommand
 
     private static async Task WarnAsync(Terminal terminal, Sharing sharing)
     {
-        var (table, before, rule, risksRows) = sharing;
-        if (risksRows)
+        var (table, before, rule, mayCollide) = sharing;
+        if (mayCollide)
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
@@ -268,11 +280,11 @@ internal static class ShareCommand
             );
         }
 
-        if (sharing.DropsRules)
+        if (sharing.DropsColumnRules)
         {
             await WarnLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
         }
-        else if (rule == ConflictRule.Merge && RulesOf(before).Count == 0)
+        else if (rule == ConflictRule.Merge && ColumnRulesOf(before).Count == 0)
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins"
@@ -297,7 +309,7 @@ internal static class ShareCommand
         );
 
     /// <summary>Names the columns that have a merge rule other than the default, as in <c>stock (sum)</c>.</summary>
-    private static List<string> RulesOf(TableDefinition? table) =>
+    private static List<string> ColumnRulesOf(TableDefinition? table) =>
         [
             .. (table?.Columns ?? [])
                 .Where(static column => column.Merge is ColumnMerge.Sum or ColumnMerge.Set or ColumnMerge.Map)
@@ -305,7 +317,7 @@ internal static class ShareCommand
         ];
 
     private static Task WarnLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
-        RulesOf(before) is { Count: > 0 } rules
+        ColumnRulesOf(before) is { Count: > 0 } rules
             ? terminal.Error.WriteLineAsync(
                 $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}"
             )
@@ -350,15 +362,15 @@ internal static class ShareCommand
     /// <param name="Table">The table's name.</param>
     /// <param name="Before">The table's definition; null if it does not exist.</param>
     /// <param name="Rule">The rule that the user asks for; null keeps the table's.</param>
-    /// <param name="RisksRows">
+    /// <param name="MayCollide">
     /// Whether it has rows that were not shared, and <c>--add-sums</c> is not specified.
     /// </param>
-    private sealed record Sharing(string Table, TableDefinition? Before, ConflictRule? Rule, bool RisksRows)
+    private sealed record Sharing(string Table, TableDefinition? Before, ConflictRule? Rule, bool MayCollide)
     {
         /// <summary>
         /// Whether its columns lose their merge rules, because it is newly shared with a conflict rule other than
         /// <c>merge</c>.
         /// </summary>
-        public bool DropsRules => Before?.Sites is null && Rule is not (null or ConflictRule.Merge);
+        public bool DropsColumnRules => Before?.Sites is null && Rule is not (null or ConflictRule.Merge);
     }
 }

@@ -189,14 +189,16 @@ internal static class SiteCommand
             site.Backlog == 0
                 ? "0"
                 : string.Create(CultureInfo.InvariantCulture, $"{site.Backlog} ({Time(site.BacklogMs)})"),
-            // The offset is shown in seconds, truncated to hundredths.
-            site.ClockOffsetMs
-                is { } offset
-                ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture)
-                : "?",
+            ClockOffset(site.ClockOffsetMs),
             site.Tables.Count.ToString(CultureInfo.InvariantCulture),
             string.Join(',', site.Urls.Select(static url => url.GetLeftPart(UriPartial.Authority))),
         ];
+
+    /// <summary>Formats an offset in seconds, truncated to hundredths. It is null until the site responds.</summary>
+    private static string ClockOffset(long? milliseconds) =>
+        milliseconds is { } offset
+            ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture)
+            : "?";
 
     private static string StateOf(SiteInfo site) =>
         site switch

@@ -265,10 +265,11 @@ internal sealed class SiteChanges(
     }
 
     /// <summary>
-    /// A site of an older release, with only the first page format, must see in a page's first byte whether it can read
-    /// all of it. So the chunks are read once in advance, which raises the builder's <c>RequiredFormat</c> if one has a
-    /// newer kind of change. Such a page is sent with that format and without the rest, and the site rejects it.
+    /// Whether the chunks have a change that a site with only the first page format can't read. That site must learn of
+    /// it from the page's first byte, the format, which is sent before the chunks are read. So they are read once in
+    /// advance. The caller then sends the page with the newer format and without the chunks, and the site rejects it.
     /// </summary>
+    /// <remarks>Enumerating <paramref name="rest"/> raises the builder's <c>RequiredFormat</c> as needed.</remarks>
     private bool IsTooNewForOldRelease(IEnumerable<ReadOnlyMemory<byte>> rest, SitePageBuilder builder) =>
         Format < PageFormats.Second && rest.Any(_ => builder.RequiredFormat > Format);
 

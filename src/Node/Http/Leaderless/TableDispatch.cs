@@ -133,8 +133,13 @@ internal static class TableDispatch
     }
 
     /// <summary>
-    /// Whether a request with such an option has <c>Raft-Resolve</c>, or only <c>conflicts</c>, which is the one option
-    /// that leaves <c>Replicas</c> null.
+    /// Whether a request resolves or reads conflicts. Call it only for one with an option for tables without a leader.
     /// </summary>
-    private static bool IsAboutConflicts(Call call) => call.Options.Replicas is null or { Resolve: not null };
+    private static bool IsAboutConflicts(Call call)
+    {
+        // Replicas holds all those options except ?conflicts. So if it is null, the request has that one.
+        var readsConflicts = call.Options.Replicas is null;
+        var resolvesConflict = call.Options.Replicas?.Resolve is not null;
+        return readsConflicts || resolvesConflict;
+    }
 }

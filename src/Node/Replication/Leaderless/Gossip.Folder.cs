@@ -152,9 +152,9 @@ internal sealed partial class Gossip
             _persistedHistory = history;
         }
 
-        // Once a new folder has stored a peer's generation, it stops counting as new. That is certain only if the
-        // stored snapshot is still the newest. Otherwise a crash could leave it with rows and an old generation, and
-        // HasMissedDeletes would take it for rolled back.
+        // A new folder starts in generation 0, while the cluster may be in 8. HasMissedDeletes excuses that as long as
+        // the folder has never met a peer. So end the excuse only when the peer's 8 is on disk: a frame has arrived,
+        // and the snapshot that was stored is still the newest. Otherwise, after a crash, it would look rolled back.
         if (_hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);

@@ -110,7 +110,8 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // A table is followed if its copy was made under the current sharing at both sites.
+        // A copy connects two sharings, whose ids it records: copy.Here at this site, and copy.There at the other. The
+        // table is followed if both are still current. The second check needs the other site's definition.
         var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
 
         TableDefinition remote;
@@ -123,7 +124,7 @@ internal sealed class DefinitionSync(LocalSite local)
             return (Table: null, Problem: fault);
         }
 
-        // There is the id (base) of the other site's sharing at the time of the copy.
+        // Sharing.Base is the id of the current sharing.
         var wasCopiedFromRemoteSharing = copy?.There == remote.Sharing.Base;
         if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
         {

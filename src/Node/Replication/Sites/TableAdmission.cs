@@ -152,7 +152,7 @@ internal sealed class TableAdmission(LocalSite local)
 
         if (pair.LocalLineage.HasLeft(third, thirdTable.Follows))
         {
-            // This site would not join that one anyway.
+            // This site has left the third table, and was not added to it again. So it could not join that one.
             return false;
         }
 
@@ -163,8 +163,8 @@ internal sealed class TableAdmission(LocalSite local)
         }
 
         // A new table normally does not compete, or two new tables that are about to join would wait for each other.
-        // The exception: C has left the table that A offers, and shares a new one, which may be its replacement. If
-        // this site has no table yet, it could copy either.
+        // The exception: the third site was once part of the offered table, so its new one may be meant to replace
+        // that. If this site has no table yet, it could copy either, and can't tell which is right.
         return pair.LocalDefinition is null && third.WasPartOf(offered);
     }
 }

@@ -124,7 +124,8 @@ public sealed partial class MergedEdit
             if (column.ConvertTo(form.Rule, SeedOf(name)) is { } converted)
             {
                 _columns[name] = converted;
-                // A sum, set or map that becomes a plain value is stamped with the seed, which the write must cover.
+                // A sum, set or map that becomes a plain value has no single writer, so it gets the seed as its stamp.
+                // Like any stamp in this write's columns, that must be in its version vector.
                 _seen = converted is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
             }
         }

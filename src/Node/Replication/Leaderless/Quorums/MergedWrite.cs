@@ -29,6 +29,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     {
         // What has expired counts as deleted. Merged is null if no replica has the row.
         var unexpired = MergedRowExpiry.At(stored.Merged ?? MergedRow.None, write.Clock.Now);
+        // The client may be retrying without knowing it, and others may have changed the row since its first attempt.
         if (MayRepeatEarlierAttempt(unexpired))
         {
             return new StampedWrite(new RowOutcome.RetryRejected());
@@ -44,7 +45,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
 
     /// <summary>
     /// Whether a put sets its sums to the given values. Normally it adds the difference between the given value and the
-    /// one that it has read, so that concurrent additions survive.
+    /// one that it has read, so that concurrent additions survive. The same goes for a patch that sets a sum. The next
+    /// two properties are the two cases in which that would give a wrong sum.
     /// </summary>
     private bool AssignsSums => IsPossiblyRetriedPut || IsPlainOverwrite;
 
@@ -234,7 +236,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
 
-        // A write may add by a step, or by the differences that it finds if it does not assign the sums.
+        // Assigning a sum twice is harmless, but adding is not. A write adds if it has a step "add", or if it does not
+        // assign its sums, and so adds their differences.
         var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
         return requested.Retry is { MayBeRetry: true } && hasSums && addsToSums;
     }

@@ -220,9 +220,13 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     }
 
     /// <summary>
-    /// Whether only the age that the client reported keeps this retry from undoing a later write. That age is too low
-    /// by the retry's time in transit, which has no bound.
+    /// Whether only the age that the client reported keeps this retry from undoing a later write.
     /// </summary>
+    /// <remarks>
+    /// That is worth a warning, because the age leaves out the retry's time in transit, which has no bound. For
+    /// example, a retry with the age 1 s is delayed for a minute. The first attempt then seems 1 s old, so a write from
+    /// 30 s ago seems to have come before it, and the retry replaces that write.
+    /// </remarks>
     private static bool DependsOnAge(RetryInfo announced)
     {
         // The retry now counts as a first attempt, because no replica remembers an earlier one. But replicas remember

@@ -54,11 +54,17 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
         RejectRecordsFromBeforeLastPass();
 
-        // A ping spreads that minimum, and returns the time of the slowest clock; null if too few members respond.
+        // Pings spread that minimum, and return the time of the slowest clock; null if too few members respond. Who
+        // responds decides how much this pass may do:
+        // - All members: it sends and removes tombstones.
+        // - Only a majority: it just turns this replica's expired rows into tombstones.
+        // - Fewer: it only counts the tombstones.
         var anyTable = tables.First().Created;
-        var timeOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
-        var slowestClock = timeOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
-        var pass = new Pass(members, slowestClock) { AreAllReachable = timeOfAll is not null };
+        var slowestOfAll = AwaitsFormerDisks()
+            ? null
+            : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
+        var slowestClock = slowestOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
+        var pass = new Pass(members, slowestClock) { AreAllReachable = slowestOfAll is not null };
         foreach (var table in tables)
         {
             foreach (var partition in Partitions.Of(table))

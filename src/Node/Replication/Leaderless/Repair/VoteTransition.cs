@@ -51,9 +51,9 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     /// </summary>
     private void Start(ReplicaNodes members)
     {
-        // While the change is pending, a write that stays only on this disk calls Reset. So publish the change first,
-        // with a time that lets no comparison count. A write that did not see it is then older than the time that is
-        // taken next, and the comparisons that count include it.
+        // No write may escape the delivery. One that ends after the change is published sees IsPending, and calls Reset
+        // if it is only on this disk. One that ended before must be older than ComparedSince. So publish first, with a
+        // time that lets no comparison count, and only then read the clock for ComparedSince.
         _pending = new PendingChange(members.Configuration, ComparedSince: long.MaxValue, services.Time.GetTimestamp());
         _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
         foreach (var node in members.Others)

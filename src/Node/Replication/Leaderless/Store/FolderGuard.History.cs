@@ -153,18 +153,21 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's.
+    /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's, and
+    /// keeps no table. The exception is this node's own folder from an older release, which keeps all.
     /// </summary>
-    /// <returns>Null until this node's log is long enough to tell which history it is of.</returns>
+    /// <returns>
+    /// Null while <c>nodes.HistoryId</c> may still change. A node with an empty log uses the cluster id in its place.
+    /// So the id is final once it differs from the cluster id, or the log has got as far as a table without a leader.
+    /// </returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
+            // Here the id equals the cluster id, so only a table shows that it is final.
             return tables.Leaderless.Count > 0 ? SharesAll : null;
         }
 
-        // While the log is empty, the cluster id stands in for the history id. The id is the real one once it differs
-        // from the cluster id, or the log has got as far as a table without a leader.
         var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
         return isHistoryIdFinal ? SharesNothing : null;
     }

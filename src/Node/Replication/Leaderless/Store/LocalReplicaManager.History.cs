@@ -54,6 +54,11 @@ internal sealed partial class LocalReplicaManager
     /// Drops the tables that a former history created after the fork, because new tables will reuse their ids. This
     /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
+    /// <remarks>
+    /// The list of served tables must follow. For example, the fork is 100, and the folder drops its tables 110 and
+    /// 120. The cluster has no table 110, so that id leaves the list, and a later table with it starts as new. But the
+    /// cluster has its own table 120, so that id stays listed, and the other replicas refill it.
+    /// </remarks>
     /// <param name="fork">The last revision that the folder shares with the cluster.</param>
     /// <param name="isForkCertain">
     /// Whether the fork is known exactly. If it is not, a dropped table may really be the cluster's table of the same
@@ -63,17 +68,19 @@ internal sealed partial class LocalReplicaManager
     {
         var replica = Open();
         var afterFork = replica.Tables.States.Keys.Where(table => table > fork).ToList();
-        var stillServed = TablesThatStayListed(isForkCertain);
-        _servedTables.Add(afterFork.Intersect(stillServed));
+        var idsToRefill = IdsToRefill(isForkCertain);
+        // List them before their rows go, so that they count as lost even after a crash in between.
+        _servedTables.Add(afterFork.Intersect(idsToRefill));
         foreach (var table in afterFork)
         {
             SaveRowsToFile(replica, table);
             await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
         }
 
-        _servedTables.Remove(table => table > fork && !stillServed.Contains(table));
+        _servedTables.Remove(table => table > fork && !idsToRefill.Contains(table));
 
-        // If this node has lost a disk, the removal may have hit tables that were listed for that. List them again.
+        // A node that has lost a disk lists all tables that the disk may have had. Restore any such entry that was just
+        // removed.
         RecordLostTables();
     }
 
@@ -91,7 +98,7 @@ internal sealed partial class LocalReplicaManager
     /// that all voters store. This node may have acknowledged writes to such a table, in a folder that the present one
     /// has replaced, so the others must refill it.
     /// </summary>
-    private List<long> TablesThatStayListed(bool isForkCertain)
+    private List<long> IdsToRefill(bool isForkCertain)
     {
         // Without other voters, no node could refill a table. So if the fork is certain, none stays listed.
         if (isForkCertain && !nodes.Current.Others.Any())

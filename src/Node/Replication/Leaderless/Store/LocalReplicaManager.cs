@@ -150,10 +150,13 @@ internal sealed partial class LocalReplicaManager(
     }
 
     /// <summary>
-    /// Whether a release before 0.4.0 may have run this folder here, in the current history. Such a release left the
-    /// former history's id in the folder, so the folder may be current although it looks old. The sign is that the list
-    /// of served tables has the folder's tables, but lacks the current history, which later releases add to it.
+    /// Whether a release before 0.4.0 may have run this folder here, in the current history.
     /// </summary>
+    /// <remarks>
+    /// For example, a node of 0.3.0 keeps serving its folder after a recovery, and leaves the former history's id in
+    /// it. After an upgrade, that folder looks old although it is current. The list of served tables reveals this: it
+    /// has the folder's tables (<see cref="HasServed"/>), but not the current history, which later releases add to it.
+    /// </remarks>
     private bool WasServedByOlderRelease(LocalReplica replica) =>
         !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
 
