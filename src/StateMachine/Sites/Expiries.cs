@@ -13,9 +13,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
 /// <para>
-/// An expiry is never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), or the end of a client's lease, which only that
-/// lease's site knows (<c>IsOnClientLease</c>). Of two expiries for one version, a merge keeps the greater in that
-/// order (<c>Expiry.Later</c>). So "never" adds nothing to a merge, although it lasts longest.
+/// There are three kinds of expiries: never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), and the end of a client's
+/// lease, which only that lease's site knows (<c>IsOnClientLease</c>). If two sites list different ones for a version,
+/// a merge keeps one (<c>Expiry.Later</c>): 10:09 beats 10:05, and a client's lease beats any deadline. Anything beats
+/// "never", which only means that nothing is listed.
 /// </para>
 /// <para>
 /// A row that is merged by columns (<c>Merged</c>) shows one version, which combines its concurrent writes
@@ -69,10 +70,13 @@ public sealed class Expiries
     public bool IsExpiredVersion(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>
-    /// Finds a version that a keep-alive has saved from expiry. That is the newest live version, if all versions are on
-    /// the same lease, and its deadline is later than those of the expired ones. Otherwise null. For example, a version
-    /// expired at site A at 10:05, while site B has a live one on the same lease, renewed until 10:09.
+    /// Finds a version that a keep-alive has saved from expiry; null for none.
     /// </summary>
+    /// <remarks>
+    /// For example, a row has two versions on one lease. Site A has expired one at 10:05, while site B has renewed the
+    /// other until 10:09, so the lease has not really ended. The result is the newest live version, if all versions are
+    /// on its lease, and the expired ones have earlier deadlines.
+    /// </remarks>
     public RowVersion? FindKeptAlive(RowVersions row)
     {
         var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);

@@ -8,6 +8,8 @@ namespace RaftCluster.StateMachine.Sites;
 // 1. Renew moves the deadline of the lease, which adds the lease to the transaction's RenewedLeases.
 // 2. When the transaction ends, RenewRecords copies the deadline of each of those leases into its rows' records.
 // A merge that brings a later deadline from another site adds to RenewedLeases too, and so needs only step 2.
+// For example, a row with a TTL of five minutes is kept alive at 10:04. Step 1 moves its lease's end to 10:09. Step 2
+// writes 10:09 into the record's Expiries, which map the stamp of each version to its deadline and lease.
 internal static partial class RowExpiry
 {
     /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
@@ -27,6 +29,8 @@ internal static partial class RowExpiry
         }
 
         expiry = expiry with { Deadline = NextDeadline(rows, shared, expiry) };
+
+        // Step 1. It fails only for the expiry of another lease, so the result needs no check.
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
@@ -100,6 +104,8 @@ internal static partial class RowExpiry
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(before.Versions.Seen) + 1);
         var stamp = Stamp.At(time, shared.OriginIn(table));
         var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, value);
+
+        // The new write is the row's only live one, so only its stamp needs a deadline.
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
         // From version 3 of the merge rules on, the record also keeps listing its expired writes, so that they can be
@@ -118,7 +124,8 @@ internal static partial class RowExpiry
     )
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
-        if (TryRenewRecord(rows, shared, recordKey, expiry))
+        var hadExpiries = TryRenewRecord(rows, shared, recordKey, expiry);
+        if (hadExpiries)
         {
             return;
         }
@@ -147,7 +154,8 @@ internal static partial class RowExpiry
         }
 
         // Mostly the record has the deadline already, and that shows without decoding its versions.
-        if (!current.RenewedTo(expiry).IsSame(current))
+        var hasDeadlineAlready = current.RenewedTo(expiry).IsSame(current);
+        if (!hasDeadlineAlready)
         {
             StoreRenewedRecord(rows, shared, recordKey, stored, current, expiry);
         }

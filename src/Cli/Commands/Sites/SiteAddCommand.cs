@@ -74,59 +74,66 @@ internal static class SiteAddCommand
                             context.Parsed.GetValue(authorities)
                         )
                     );
-                    var localSites = await client.Sites.ListAsync(context.Cancellation);
-                    SiteList remoteSites;
-                    try
-                    {
-                        remoteSites = await other.Sites.ListAsync(context.Cancellation);
-                    }
-                    catch (RaftClusterException failed)
-                    {
-                        return OfOtherSite(failed, siteName).Report(terminal, context.Json);
-                    }
-
-                    if (
-                        CheckNames(
-                            context,
-                            localSites,
-                            remoteSites,
-                            siteName,
-                            theirs[0].GetLeftPart(UriPartial.Authority)
-                        ) is
-                        { } exitCode
-                    )
-                    {
-                        return exitCode;
-                    }
-
-                    // If all specified addresses are members', the link gets the other members' too. Any other address
-                    // belongs to a proxy or gateway, and the members' addresses may then be unreachable.
-                    var members = await MembersAsync(other, context.Cancellation);
-                    await client.Sites.AddAsync(
-                        siteName,
-                        theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs,
-                        context.Cancellation
-                    );
-                    await other.Sites.AddAsync(
-                        localSites.Name!,
-                        ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation),
-                        context.Cancellation
-                    );
-                    var waits = await Task.WhenAll(
-                        WaitAsync(context, client, siteName),
-                        WaitAsync(context, other, localSites.Name!)
-                    );
-                    await terminal.Out.WriteLineAsync($"{localSites.Name} and {siteName} are linked");
-                    foreach (var why in waits.OfType<string>())
-                    {
-                        await terminal.Error.WriteLineAsync($"raftctl: {why}");
-                    }
-
-                    return ExitCodes.Ok;
+                    return await CheckAndLinkAsync(context, terminal, client, other, siteName, theirs, ours);
                 }
             )
         );
         return command;
+    }
+
+    /// <summary>
+    /// Checks the names of this cluster (<paramref name="client"/>) and the other, registers each at the other, and
+    /// waits briefly for both links. <paramref name="ours"/> is empty without <c>--back</c>.
+    /// </summary>
+    /// <returns>The exit code.</returns>
+    private static async Task<int> CheckAndLinkAsync(
+        CommandContext context,
+        Terminal terminal,
+        RaftClusterClient client,
+        RaftClusterClient other,
+        string siteName,
+        List<Uri> theirs,
+        List<Uri> ours
+    )
+    {
+        var localSites = await client.Sites.ListAsync(context.Cancellation);
+        SiteList remoteSites;
+        try
+        {
+            remoteSites = await other.Sites.ListAsync(context.Cancellation);
+        }
+        catch (RaftClusterException failed)
+        {
+            return OfOtherSite(failed, siteName).Report(terminal, context.Json);
+        }
+
+        var theirAddress = theirs[0].GetLeftPart(UriPartial.Authority);
+        if (CheckNames(context, localSites, remoteSites, siteName, theirAddress) is { } exitCode)
+        {
+            return exitCode;
+        }
+
+        // If all specified addresses are members', the link gets the other members' too. Any other address belongs to a
+        // proxy or gateway, and the members' addresses may then be unreachable.
+        var theirMembers = await MembersAsync(other, context.Cancellation);
+        var urlsOfOtherSite = theirs.TrueForAll(theirMembers.Contains) ? theirs.Union(theirMembers) : theirs;
+        await client.Sites.AddAsync(siteName, urlsOfOtherSite, context.Cancellation);
+
+        var urlsOfThisSite = ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation);
+        await other.Sites.AddAsync(localSites.Name!, urlsOfThisSite, context.Cancellation);
+
+        // Both sites are registered now, so a link that does not work yet is only a warning.
+        var warnings = await Task.WhenAll(
+            WaitForLinkAsync(context, client, siteName),
+            WaitForLinkAsync(context, other, localSites.Name!)
+        );
+        await terminal.Out.WriteLineAsync($"{localSites.Name} and {siteName} are linked");
+        foreach (var warning in warnings.OfType<string>())
+        {
+            await terminal.Error.WriteLineAsync($"raftctl: {warning}");
+        }
+
+        return ExitCodes.Ok;
     }
 
     /// <summary>Rewrites a failure of the other site, because the usual hints name this cluster's options.</summary>
@@ -237,7 +244,7 @@ internal static class SiteAddCommand
         [.. (await client.Members.ListAsync(cancellation)).Members.Select(static member => member.Url).OfType<Uri>()];
 
     /// <returns>Why the link still waits after some seconds; null when it works.</returns>
-    private static async Task<string?> WaitAsync(CommandContext context, RaftClusterClient client, string site)
+    private static async Task<string?> WaitForLinkAsync(CommandContext context, RaftClusterClient client, string site)
     {
         for (var polls = 0; ; polls++)
         {

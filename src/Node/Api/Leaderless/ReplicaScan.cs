@@ -31,11 +31,14 @@ internal sealed class ReplicaScan(
     /// <summary>The token with which the client requests the following rows; null if there are none.</summary>
     public string? Next { get; private set; }
 
-    /// <summary>Whether the response format can carry <see cref="Next"/>.</summary>
+    /// <summary>Set by the code that writes the response, if its format can carry <see cref="Next"/>.</summary>
     public bool CanResume { get; set; }
 
     /// <summary>Whether the client expects pages, and this one has a row to continue after.</summary>
-    public bool CanEndEarly => CanResume && query.Limit is not null && _lastKey is not null;
+    public bool CanEndEarly => ExpectsPages && _lastKey is not null;
+
+    /// <summary>Whether the client has set a limit, and can be given a token to continue.</summary>
+    private bool ExpectsPages => CanResume && query.Limit is not null;
 
     /// <summary>Fetches the first page, and responds with the scan.</summary>
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
@@ -113,8 +116,7 @@ internal sealed class ReplicaScan(
 
         _skipped += _page.Skipped;
         // A scan over many deleted rows ends early, if the client expects pages and can be given a token.
-        var expectsPages = CanResume && query.Limit is not null;
-        if (_page.Rest is { } rest && _skipped >= MaxSkipped && expectsPages)
+        if (_page.Rest is { } rest && _skipped >= MaxSkipped && ExpectsPages)
         {
             // A token names the last key that was scanned. In ascending order, the rest starts at that key plus a zero
             // byte, which is cut off again.

@@ -7,6 +7,12 @@ namespace RaftCluster.Node.Api;
 /// The protocol-specific part of <see cref="HomeWrite"/>, which forwards a client's write to the row's home (the one
 /// site that may write it). It sends that request to other sites, and writes the response to the client.
 /// </summary>
+/// <remarks>
+/// Each site has its own revisions and lease ids, so they are translated in both directions. For example, a row has the
+/// revision 12 here, and a client writes with <c>If-Match: 12</c>. <see cref="QueryRowAsync"/> finds that the same
+/// version has the revision 70 at the home, and <see cref="SendAsync"/> sends the write with that condition. Once it
+/// has been replicated back as revision 13, <see cref="RespondToWriteAsync"/> responds with 13.
+/// </remarks>
 internal interface IHomeChannel
 {
     /// <summary>The lease of this cluster that the request names; 0 for none.</summary>

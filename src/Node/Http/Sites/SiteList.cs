@@ -79,13 +79,17 @@ internal static class SiteList
     }
 
     /// <summary>
-    /// The rows that comparisons have found to differ at either site. <c>Left</c> counts those that a comparison could
-    /// not repair. The rows that a running one has repaired count too, until it ends.
+    /// The rows that comparisons have found to differ at either site. A comparison counts the rows that it has repaired
+    /// (<c>Repaired</c>), and those that still differ (<c>Left</c>). Repaired rows count here until it ends.
     /// </summary>
     private static long CountDifferingRows(SiteRow row, LinkState link)
     {
         var running = link.Comparing;
-        var differingHere = (running?.Repaired ?? 0) + Math.Max(running?.Left ?? 0, row.Compared?.Left ?? 0);
+        var lastFinished = row.Compared;
+
+        // The running comparison may find the same unrepaired rows as the last one, so the two are not added up.
+        var unrepairedHere = Math.Max(running?.Left ?? 0, lastFinished?.Left ?? 0);
+        var differingHere = (running?.Repaired ?? 0) + unrepairedHere;
         var differingThere = link.RemoteComparison?.Left ?? 0;
         return differingHere + differingThere;
     }

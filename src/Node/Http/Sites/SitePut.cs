@@ -18,32 +18,42 @@ internal static class SitePut
     /// <summary>Serves the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem = SitePath.Read(call, out var name) ?? call.Query.RejectUnknown();
-        JsonRequest? request = null;
-        if (problem is null)
+        if ((SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } invalidTarget)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyBytes, JsonRequest.Types);
+            await call.RejectAsync(invalidTarget);
+            return;
         }
 
+        var (unreadable, request) = await JsonRequest.ReadAsync(call, MaxBodyBytes, JsonRequest.Types);
         using (request)
         {
-            ImmutableArray<Uri> urls = [];
-            string? joined = null;
-            if (problem is null && Read(request!.Json, out urls, out joined) is { } fault)
+            if (unreadable is not null)
             {
-                problem = Rejections.OfInput(fault);
+                await call.RejectAsync(unreadable);
+                return;
+            }
+
+            if (ReadBody(request!.Json, out var urls, out var tableToJoin) is { } fault)
+            {
+                await call.RejectAsync(Rejections.OfInput(fault));
+                return;
             }
 
             // With "own" the list of URLs is empty, which makes SiteWrite name this cluster.
-            Write write = joined is null ? new SiteWrite(name, urls) : new TableJoin(name, joined);
-            await (problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, write, request!.Body));
+            Write write = tableToJoin is null ? new SiteWrite(name, urls) : new TableJoin(name, tableToJoin);
+            await WritePath.RunAsync(call, write, request.Body);
         }
     }
 
-    private static ValidationError? Read(JsonElement json, out ImmutableArray<Uri> urls, out string? joined)
+    /// <summary>
+    /// Reads a body with exactly one of the members <c>urls</c>, <c>own</c> and <c>join</c>. For <c>own</c>, both
+    /// results stay empty.
+    /// </summary>
+    /// <returns>The validation error; null if it is valid.</returns>
+    private static ValidationError? ReadBody(JsonElement json, out ImmutableArray<Uri> urls, out string? tableToJoin)
     {
         urls = [];
-        joined = null;
+        tableToJoin = null;
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() != 1)
         {
             return new ValidationError("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
@@ -55,8 +65,8 @@ internal static class SitePut
             reader.Fail("own", "is true");
         }
 
-        joined = reader.Text("join");
-        if (joined is not null && !TableNames.IsValid(joined))
+        tableToJoin = reader.Text("join");
+        if (tableToJoin is not null && !TableNames.IsValid(tableToJoin))
         {
             reader.Fail("join", $"is the name of a table: {TableNames.Form}");
         }

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, AdvertisedTable Advertised)
 {
     /// <summary>
-    /// The entry in the other site's <see cref="SiteRow.Copied"/> that says that the table's initial copy is complete.
+    /// Names the table, and the ids of its sharings here and there. When the initial copy is complete, this site stores
+    /// that in its own row about the other site (<see cref="SiteRow.Copied"/>).
     /// </summary>
     public CopiedTable CopyRecord => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
 }

@@ -238,17 +238,16 @@ internal sealed partial class SitePageBuilder
             return record;
         }
 
-        // A lease is of one of two kinds. ExpiryOf gives the deadline of a put's TTL, and OfClientLease refers to a
-        // lease that a client has created. Each returns "never" for the other kind, and adding that changes nothing.
+        // The lease is either a put's TTL, or one that a client has created. Both cases are tried in turn: the one that
+        // does not apply gives the expiry "never", and adding that changes nothing.
         var lease = LeaseRecord.Read(stored.Value.Span);
-        var expiries = record.Expiries.With(
-            record.Versions.Newest!.Stamp,
-            ExpiryLeases.ExpiryOf(row.Lease, lease, now: _head.Clock)
-        );
+        var deadlineOfTtl = ExpiryLeases.ExpiryOf(row.Lease, lease, now: _head.Clock);
+        var expiries = record.Expiries.With(record.Versions.Newest!.Stamp, deadlineOfTtl);
         var replicatesClientLeases = self.Format >= PageFormats.Third;
         if (replicatesClientLeases)
         {
-            expiries = expiries.WithRow(record.Versions, ExpiryLeases.OfClientLease(self.Name, row.Lease, lease));
+            var endOfClientLease = ExpiryLeases.OfClientLease(self.Name, row.Lease, lease);
+            expiries = expiries.WithRow(record.Versions, endOfClientLease);
         }
 
         return record with

@@ -129,10 +129,10 @@ internal sealed record TableLineage(
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>
     /// <remarks>
-    /// Example: this site leaves the table at edition 3, and starts a new sharing. The other site, the owner, removes
-    /// this one in edition 4, and adds it again in edition 5. Edition 5 alone does not prove that, because two changes
-    /// of columns would give it too. So the other site must also have noticed the departure: it no longer has a copy of
-    /// the sharing that this site has ended.
+    /// No message says that a site was added again, so that is inferred from two signs. Example: B leaves the table at
+    /// edition 3, which ends its sharing B1, and starts B2. The owner A removes B in edition 4, and adds it in edition
+    /// 5. So the first sign is that the edition has risen by two. But two changes of columns would do that too, while A
+    /// has not noticed that B left. So the second sign is that A no longer has its copy of B1: it has none, or B2.
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {

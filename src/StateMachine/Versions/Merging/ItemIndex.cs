@@ -33,6 +33,11 @@ internal sealed record OpenItem(string Text, ImmutableSortedDictionary<Stamp, Re
 /// two states. A stored item is still encoded, and is found by a hash of its identity. It is opened (decoded) when a
 /// caller names an item with that hash. All changes are made to open items, and <see cref="ToColumn"/> applies them to
 /// the stored list.
+/// <para>
+/// For example, a put changes the set [a, b, c] to [a, b, d]. <see cref="ChangedItemsOf"/> returns only d, and notes
+/// the positions of a and b as unchanged. <see cref="NamesExcept"/> skips those positions, so the caller finds that c
+/// was left out, and removes it. Neither a nor b is ever decoded.
+/// </para>
 /// </remarks>
 internal sealed class ItemIndex
 {
@@ -64,6 +69,7 @@ internal sealed class ItemIndex
             }
         }
 
+        // Two spellings of one item have the same identity, so their two positions have become one open item.
         HasUnitedSpellings = _open.Count < _openedPositions.Count;
     }
 
@@ -104,9 +110,9 @@ internal sealed class ItemIndex
     /// <summary>The names of all items, except for the stored ones at these positions.</summary>
     public List<ItemName> NamesExcept(HashSet<int> positions)
     {
-        // The result is taken from the open items. So note the excluded ones that are open already, and then open all
-        // that are not excluded.
-        var excluded = _openedPositions
+        // Open all wanted items, and then list the open ones. An excluded item may be open from an earlier call, and
+        // must be filtered out of that list.
+        var excludedButOpen = _openedPositions
             .Where(positions.Contains)
             .Select(position => JsonIdentity.Of(_stored.Items[position].Text))
             .ToHashSet(StringComparer.Ordinal);
@@ -121,7 +127,7 @@ internal sealed class ItemIndex
         return
         [
             .. _open
-                .Where(item => !excluded.Contains(item.Key))
+                .Where(item => !excludedButOpen.Contains(item.Key))
                 .Select(static item => new ItemName(item.Key, item.Value.Text)),
         ];
     }

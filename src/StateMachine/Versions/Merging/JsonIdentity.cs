@@ -51,6 +51,7 @@ internal static class JsonIdentity
     /// <summary>A hash that is equal for values with the same identity. It is much quicker to compute.</summary>
     public static ulong HashOf(ReadOnlySpan<byte> json)
     {
+        // A shortcut for the usual string, without escapes. It gives the same hash as parsing it would.
         if (json is [(byte)'"', .. var text, (byte)'"'] && !text.Contains((byte)'\\'))
         {
             return XxHash3.HashToUInt64(text);
@@ -64,6 +65,7 @@ internal static class JsonIdentity
         }
         catch (Exception invalid) when (invalid is JsonException or InvalidOperationException)
         {
+            // Invalid JSON is its own identity.
             return XxHash3.HashToUInt64(json);
         }
     }
@@ -76,14 +78,15 @@ internal static class JsonIdentity
         return Encoding.UTF8.GetString(json.WrittenSpan);
     }
 
-    // Hashes the value that starts at the reader's token, and leaves the reader at the value's last token.
+    // Hashes the value that starts at the reader's token, and leaves the reader at the value's last token. The seed
+    // makes the hash depend on the value's place: on its member's name, or on the elements before it.
     private static ulong HashOf(ref Utf8JsonReader reader, ulong seed)
     {
         var hash = seed + (ulong)reader.TokenType;
         switch (reader.TokenType)
         {
             case JsonTokenType.StartObject:
-                // A sum does not depend on the order of the members.
+                // The members' hashes are added up, so that their order does not matter.
                 while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
                 {
                     var name = HashOf(ref reader, seed);

@@ -44,11 +44,14 @@ internal static class MergedRowCodec
     /// <summary>Writes a row in the form that it has, with or without branches.</summary>
     public static void Write(ByteWriter writer, MergedRow row)
     {
+        // Size the buffer once. Items.Length is the encoded length of a set or a map, in bytes.
         var columns = row.IsBranched ? row.Branches.SelectMany(static branch => branch.Columns) : row.Columns;
         writer.Reserve(
             SpareBytes + columns.Sum(static column => (column.Value as MergedColumn.Collection)?.Items.Length ?? 0)
         );
         Write(writer, row.Seen);
+
+        // Each live write has one branch, so this count serves both forms.
         writer.U16(row.Writes.Length, LimitMessage);
         if (row.IsBranched)
         {
@@ -200,10 +203,12 @@ internal static class MergedRowCodec
         for (var left = ReadColumnCount(ref reader); left > 0; left--)
         {
             _ = reader.Key("column name");
-            var ahead = reader;
-            if (ahead.U8("column kind") is SetKind or MapKind)
+
+            // Peek at the kind with a copy of the reader. Only sets and maps are large enough to be worth skipping.
+            var afterKind = reader;
+            if (afterKind.U8("column kind") is SetKind or MapKind)
             {
-                reader = ahead;
+                reader = afterKind;
                 ItemList.Skip(ref reader);
             }
             else

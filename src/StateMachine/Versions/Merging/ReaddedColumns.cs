@@ -15,16 +15,20 @@ internal static class ReaddedColumns
     public static bool HasFormOf(this MergedColumn column, ColumnRule rule) => rule == StoredRuleOf(column);
 
     /// <summary>
-    /// The stamp of the latest write of a column that another writer had not seen; the default stamp for none. If
-    /// concurrent writers have stored the column in different forms, the form with the latest such write wins.
+    /// The stamp of the latest write of a column that another writer had not seen; the default stamp for none.
     /// </summary>
+    /// <remarks>
+    /// A merge uses it to choose between two forms of a column. For example, A adds to the re-added sum at time 7. B
+    /// still knows the old rule, and writes a plain value at time 9. Neither has seen the other's write, so this gives
+    /// 7 for A's column and 9 for B's. The later one wins, and the column keeps B's form.
+    /// </remarks>
     /// <param name="column">The column.</param>
     /// <param name="writerSeen">
     /// The version vector of the column's own writer. It filters out the parts of a sum that represent no write, such
     /// as its base.
     /// </param>
-    /// <param name="other">The version vector of the other writer.</param>
-    public static Stamp LatestUnseen(this MergedColumn column, VersionVector writerSeen, VersionVector other)
+    /// <param name="otherSeen">The version vector of the other writer.</param>
+    public static Stamp LatestUnseen(this MergedColumn column, VersionVector writerSeen, VersionVector otherSeen)
     {
         // The stamps of the column's writes. A set or a map keeps them for each item. A sum has one part for each
         // origin (the key), with the number of that origin's last write.
@@ -38,7 +42,7 @@ internal static class ReaddedColumns
                 .Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
                 .Where(write => writerSeen.Has(write)),
         };
-        return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();
+        return writes.Where(write => !otherSeen.Has(write)).DefaultIfEmpty().Max();
     }
 
     /// <summary>Converts a column that is stored in the form of another rule.</summary>

@@ -124,8 +124,9 @@ internal sealed partial class LeaderlessRows
             return null;
         }
 
-        // ConflictOpen tells the client that nothing was done. That may be untrue for a put that could be a retry,
-        // because one of the versions may be its own earlier attempt. Such a put is rejected later, as a retry.
+        // ConflictOpen tells the client that nothing was done. But a browser, for example, may resend a put without
+        // telling its caller, and one of the versions may be from the first sending. Such a put is rejected later, as a
+        // retry. The row exists, because it has live versions, and there is no context since which it could change.
         var mayBeOwnVersion = write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
         return mayBeOwnVersion ? null : new RowOutcome.ConflictOpen(liveVersions);
     }

@@ -42,8 +42,9 @@ internal sealed partial class LeaderlessRows
         var nothingWritten = TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
         var stamped = new StampedWrite(nothingWritten);
 
-        // readRecord is readRow in encoded form. The quorum's record normally is that already. But for a row with
-        // merged columns, the caller also reads the other replicas if the client has seen writes that the quorum lacks.
+        // StampAndStore may have to merge readRow with the local record, and merging works on encoded records. Usually
+        // the quorum's record is that encoding. But a write of a merged row with a context may have read more replicas
+        // than the quorum. Then readRow has more than that record, and must be encoded again.
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);

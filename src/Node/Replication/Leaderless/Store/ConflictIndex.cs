@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// scan. After a start, each partition is scanned once to fill it. A partition with more such rows than fit is scanned
 /// for each request instead. Thread-safe.
 /// </summary>
+/// <remarks>
+/// A partition is in one of three states. Until <see cref="Fill"/> has scanned it, the index has only the conflicts of
+/// recent writes. Once it is scanned, the index has all of them, and <see cref="Update"/> keeps it so. If one does not
+/// fit, the partition has overflowed. When the index is half empty again, all overflowed partitions become unscanned.
+/// </remarks>
 /// <param name="maxBytes">The memory limit.</param>
 internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 {
@@ -80,7 +85,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             if (isChanged)
             {
                 var table = StorageKeys.TableOf(storageKey);
-                _conflictsByTable[table] = _conflictsByTable.GetValueOrDefault(table) + (hasConflict ? 1 : 0);
+                var newConflicts = hasConflict ? 1 : 0;
+                _conflictsByTable[table] = _conflictsByTable.GetValueOrDefault(table) + newConflicts;
             }
         }
     }
@@ -140,8 +146,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
         lock (_gate)
         {
-            // This scan may have overflowed the index, and Remove may have cleared that flag since. The partition would
-            // then look complete although it lacks rows. So after any such reset it stays unscanned.
+            // Suppose that a row of this scan did not fit, and Remove has since cleared _overflowed. Marking the
+            // partition as scanned would then hide that row. So after any such reset it stays unscanned.
             if (overflowResets == _overflowResets)
             {
                 _scanned.Add(partition);

@@ -106,7 +106,10 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         return hasRunHere ? SharesAll : Ancestors[0].Revision;
     }
 
-    /// <summary>Builds the lineage for a recovery, which continues a parent history as a new one.</summary>
+    /// <summary>
+    /// Builds the lineage for a recovery, which continues a parent history as a new one. For example, if H2 was
+    /// recovered from H1, and is now recovered as H3, the ancestors of H3 are H2 and H1.
+    /// </summary>
     /// <param name="history">The new history.</param>
     /// <param name="parent">The parent history.</param>
     /// <param name="index">The log index of the new history's first configuration.</param>
@@ -114,8 +117,10 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <param name="earlier">The lineage that the data folder had before; null for none.</param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {
-        // The fork is known only once the recovery has applied the rest of the log. It then sets it with ForkedAt.
+        // The fork is known only once the recovery has applied the rest of the log. Until then SharesAll is a
+        // placeholder, which ForkedAt lowers to the real revision.
         List<Ancestor> ancestors = [new Ancestor(parent, Revision: SharesAll, Index: index)];
+
         // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors.
         var wasParentRecovered = parentEpoch > 1;
         var isLineageOfParentKnown = earlier?.History == parent;
