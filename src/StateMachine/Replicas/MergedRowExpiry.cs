@@ -55,13 +55,13 @@ public static class MergedRowExpiry
         });
 
     /// <summary>
-    /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
-    /// and replaces the branch that has the change, which would otherwise be lost.
+    /// Keeps a merge from losing a change of a row's expiry. Such a change only edits the head of an existing branch. A
+    /// concurrent patch replaces that branch with its own, which has inherited the old expiry.
     /// </summary>
     /// <remarks>
-    /// For example, one replica extends a row's expiry from 12:00 to 13:00. Another concurrently patches the row
-    /// without a TTL, so its new branch inherits 12:00. The merge keeps only the patch's branch, and this method gives
-    /// it 13:00.
+    /// Example: at 10:00, a put creates the branch P, which expires at 12:00. At 11:00, one replica extends P to 13:00.
+    /// Another replica, unaware of that, patches the row without a TTL. Its new branch Q inherits 12:00, as set at
+    /// 10:00. In the merge, Q survives and P is dropped. But P's expiry was set later (11:00), so Q gets it: 13:00.
     /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
     /// <param name="one">The first of them.</param>
@@ -73,12 +73,15 @@ public static class MergedRowExpiry
             return merged;
         }
 
-        // Only a change after this time can be newer than the expiry of some surviving branch.
+        // 1. When the oldest expiry that may be replaced was set: Q's, at 10:00. A survivor whose own write has set its
+        // expiry (0) keeps it, and is left out.
         var oldestSurvivingChange = merged
             .Branches.Select(ExpiryChangedAtOf)
             .Where(static changedAt => changedAt > 0)
             .DefaultIfEmpty(long.MaxValue)
             .Min();
+
+        // 2. The dropped branches whose expiry was set after that: P, at 11:00. Usually there are none.
         var droppedWithNewerExpiry = one
             .Branches.Concat(other.Branches)
             .Where(branch => ExpiryChangedAtOf(branch) > oldestSurvivingChange && !merged.Writes.Contains(branch.Stamp))
@@ -89,6 +92,7 @@ public static class MergedRowExpiry
             return merged;
         }
 
+        // 3. Each survivor takes the newer expiry of the branches that it has replaced: Q gets P's 13:00.
         return MapHeads(merged, (stamp, head) => InheritExpiry(merged, stamp, head, droppedWithNewerExpiry));
     }
 
@@ -99,6 +103,9 @@ public static class MergedRowExpiry
         foreach (var replaced in dropped.Where(branch => builtOn.Has(branch.Stamp)))
         {
             var replacedHead = HeadOf(replaced.Head);
+
+            // The survivor keeps its expiry if its own write has set it, if it is the newer one, or if the replaced
+            // branch is from another life of the row, which has another creation time.
             var isSetByOwnWrite = head.ExpiryChangedAt <= 0;
             var isReplacedNewer = replacedHead.ExpiryChangedAt > head.ExpiryChangedAt;
             var wasRecreated = replacedHead.Created != head.Created;

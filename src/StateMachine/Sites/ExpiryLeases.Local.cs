@@ -33,6 +33,8 @@ public static partial class ExpiryLeases
         foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
         {
             var id = LeaseRecord.IdOf(row.Key.Span);
+
+            // Keys are ids as decimal text, so the range also has shorter ids that start with the same digits.
             if (id < FirstProxyId)
             {
                 continue;
@@ -58,6 +60,7 @@ public static partial class ExpiryLeases
             return 0;
         }
 
+        // If the row is already on the lease for this expiry, it stays there.
         if (TryRenew(rows, currentLease, expiry))
         {
             return currentLease;
@@ -96,8 +99,8 @@ public static partial class ExpiryLeases
 
         if (current.Deadline != expiry.Deadline)
         {
-            // Either the lease or the row's record has an older deadline than the other. Listing the lease here makes
-            // the end of the transaction (RowExpiry.RenewRecords) write its deadline to the records of all its rows.
+            // The later of the two deadlines must reach the records of all rows on this lease, because only records are
+            // replicated. The end of the transaction does that for the leases in this list.
             (rows.RenewedLeases ??= []).Add(id);
         }
 

@@ -22,8 +22,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// Then B puts the row on a proxy lease, which never expires by itself. A lease has a different local id at each site,
 /// and one shared id at all of them.
 /// <para>
-/// The leader can keep a lease alive in its memory alone, and then the stored deadline is too early. A keep-alive that
-/// goes through the log instead recreates the lease, with a later <c>Created</c> and a stored <c>SharedId</c>.
+/// The stored deadline of a timed lease can be wrong, because a keep-alive takes one of two ways. One that goes through
+/// the log recreates the lease with a later <c>Created</c>, and stores its <c>SharedId</c>: the deadline is right. One
+/// that stays in the leader's memory stores nothing: the lease outlives its deadline. So <c>ExpiryOf</c> without a time
+/// returns what is stored, and the overloads that know the time return "never" for such an outlived deadline.
 /// </para>
 /// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
 /// </remarks>
@@ -111,6 +113,8 @@ public static partial class ExpiryLeases
         }
 
         var expiry = ExpiryOf(id, lease, rows.Time);
+
+        // For an implicit lease, "never" means that it has outlived its stored deadline.
         var isPastDeadline = expiry.IsNever;
         if (isPastDeadline && FindOverdueExpiryInRecord(rows, id, lease, recordKey) is { } overdue)
         {
@@ -121,8 +125,10 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>
-    /// A lease ends a little after its deadline, so a write can arrive in between. If the row's record already has that
-    /// deadline, the write keeps it. Recording "never" instead would make a row that is merged by columns last forever.
+    /// Tells a lease that is merely about to end from one that was kept alive in memory, and returns its expiry;
+    /// otherwise null. For example, the deadline is 12:00:00, a write arrives 50 ms later, and the leader ends the
+    /// lease after 100 ms. If the row's record already has that deadline, the write keeps it. Recording "never" instead
+    /// would make a row that is merged by columns last forever.
     /// </summary>
     private static Expiry? FindOverdueExpiryInRecord(Overlay rows, long id, LeaseRecord lease, byte[] recordKey)
     {

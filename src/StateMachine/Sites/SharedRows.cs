@@ -179,8 +179,9 @@ public static class SharedRows
         rows.Put(SystemTables.Versions, recordKey, contentType: null, record.ToStored());
         if (record.Versions.Versions.Length > 1)
         {
-            // The entry is on the lease of the first older version to expire, so that the end of that lease removes the
-            // version.
+            // A version with a TTL needs a lease that ends it. The newest version is the row itself, and uses the row's
+            // lease. The older ones are only in the record, so this entry is put on a lease for the one that expires
+            // first. The result is 0, for no lease, if none of them expires.
             var lease = ExpiryLeases.FindOrCreate(
                 rows,
                 record.FirstExpiryOfOlderVersions(),

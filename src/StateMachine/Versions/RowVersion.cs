@@ -2,7 +2,11 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Versions;
 
-/// <summary>One version of a row.</summary>
+/// <summary>One version of a row: the value or the delete that one write left.</summary>
+/// <remarks>
+/// The content is usually stored. But a row that is merged column by column must first build its JSON, which most
+/// merges never read. Its version therefore refers to that row, and asks it for the content on demand.
+/// </remarks>
 /// <param name="Stamp">When it was written, and by whom.</param>
 /// <param name="IsDelete">Whether it deletes the row.</param>
 /// <param name="Content">Its content, whose format only the row's store knows.</param>
@@ -13,19 +17,20 @@ public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte>
     /// <summary>Its content, whose format only the row's store knows.</summary>
     public ReadOnlyMemory<byte> Content
     {
-        get => Source is null ? _content : Source.Content;
+        get => ContentSource is null ? _content : ContentSource.Content;
         init
         {
             _content = value;
-            Source = null;
+            ContentSource = null;
         }
     }
 
     // The merged row that builds the content when it is first read; null for any other version.
-    private MergedRow? Source { get; init; }
+    private MergedRow? ContentSource { get; init; }
 
     /// <summary>The version of a merged row that exists.</summary>
-    internal static RowVersion Of(MergedRow row) => new(row.Last, IsDelete: false, Content: default) { Source = row };
+    internal static RowVersion Of(MergedRow row) =>
+        new(row.Last, IsDelete: false, Content: default) { ContentSource = row };
 
     /// <summary>
     /// Orders by stamp. No stamp should be used twice. If one is, all replicas still choose the same: the delete, then

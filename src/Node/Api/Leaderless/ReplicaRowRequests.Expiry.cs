@@ -70,12 +70,16 @@ internal static partial class ReplicaRowRequests
         return await ProposalPath.RunAsync<Result?>(request, entry, removesMany: false, deadline, ConcludeRaise);
     }
 
-    // Turns the outcome of the no-op into the response; null once the state version is raised. Without a proposal there
-    // is a response already: the request was rejected, or the leader has served it.
+    // Turns the outcome of the no-op into the response, or into null if the caller should continue. ProposalPath passes
+    // either the proposal, which says how the no-op ended, or else a finished result: the request was rejected, or was
+    // forwarded to the leader and served there.
     private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) =>
         proposal switch
         {
+            // There is no proposal, so the result is the response.
             null => result,
+
+            // The state version is raised.
             Proposal.Done => null,
             // An older node is still a member.
             Proposal.TooNew => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),

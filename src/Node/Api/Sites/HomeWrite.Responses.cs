@@ -67,8 +67,9 @@ internal sealed partial class HomeWrite
             return;
         }
 
-        // Never return the revision of a later write: the client's next If-Match would overwrite a value that it has
-        // not read. If the row has changed again, return a revision that matches no row, so that such a write fails.
+        // The client uses the revision in its next If-Match. Say this write arrives as revision 13, and another
+        // client's as 14. Returning 14 would let the client overwrite a value that it has not read. It then gets
+        // arrivedRevision instead, which matches no row, so that such an If-Match fails.
         var row = FindRow(reply.GeneratedKey ?? _route.Key);
         var isFromThisWrite = row is not null && await IsFromThisWriteAsync(site, reply, row, before, deadline);
         await channel.RespondToWriteAsync(reply, isFromThisWrite ? row!.Revision : arrivedRevision, row);
@@ -135,7 +136,8 @@ internal sealed partial class HomeWrite
             {
                 if (SiteRow.Read(rows, site.Name) is { } link && link.Position >= revision && FollowsTable(link))
                 {
-                    // The revision in which the link last stored its position in its row about the site.
+                    // The revision in which the link last stored its position. Each replicated transaction gets a
+                    // revision of its own, so no row of the table has this one.
                     return link.Revision;
                 }
 

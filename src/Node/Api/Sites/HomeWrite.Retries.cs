@@ -61,11 +61,12 @@ internal sealed partial class HomeWrite
             HomeOutcome.KeyReused => true,
             // The site did not write the row, so the current home may.
             HomeOutcome.NotHome => false,
-            // The condition does not hold there. A site that knows only the first page format runs an older version,
-            // which stores its rejection of the impossible condition under the key, and replays it to the next query.
-            // That says nothing about the write.
+            // A site of an older release (with the first page format) stores even a failed condition under the key. So
+            // the first query with the impossible condition fails there, and the second gets that failure as a replay.
+            // The last case below would mistake it for the outcome of the write.
             HomeOutcome.Unmet when site.Format < PageFormats.Second => false,
-            // The reply is final if the site has replayed the earlier outcome, or has just applied the write.
+            // The reply is final if the site has replayed the earlier outcome. It also is if the query, being the write
+            // itself, was applied just now, because that site still counts itself as the home.
             _ => reply.IsReplayed || reply.WrittenRevision > 0,
         };
 

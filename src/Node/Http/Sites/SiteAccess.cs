@@ -8,11 +8,20 @@ namespace RaftCluster.Node.Http.Sites;
 /// </summary>
 internal static class SiteAccess
 {
-    public static Caller? OfChanges(Call call, Caller site) =>
-        SitePath.Read(call, out var name) is null ? SiteRights.ForChanges(site, name) : null;
+    /// <summary>For a request of the changes that are meant for the site in the path.</summary>
+    public static Caller? OfChanges(Call call, Caller site)
+    {
+        var pathError = SitePath.Read(call, out var name);
+        return pathError is null ? SiteRights.ForChanges(site, name) : null;
+    }
 
+    /// <summary>For a transaction or a batch, whose path names no table.</summary>
     public static Caller? OfTransactions(Call call, Caller site) => SiteRights.ForTransactions(call, site);
 
-    public static Caller? OfRows(Call call, Caller site) =>
-        TablePath.Read(call, out var table) is null ? SiteRights.ForRows(call, site, table) : null;
+    /// <summary>For a request of rows of the table in the path.</summary>
+    public static Caller? OfRows(Call call, Caller site)
+    {
+        var pathError = TablePath.Read(call, out var table);
+        return pathError is null ? SiteRights.ForRows(call, site, table) : null;
+    }
 }

@@ -16,8 +16,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </param>
 /// <param name="There">The id of its sharing at the other site.</param>
 /// <param name="Silent">
-/// Normally 0. If the other site has stopped advertising the table for an unknown reason, the base origin moves from
-/// <c>Here</c> to this field: see <c>Departures</c>.
+/// Normally 0. If the other site stops advertising the table, it has either left the table, or this site was removed
+/// from it. Until a page shows which, the id moves from <c>Here</c> to this field. That stops the link from following
+/// the table, and still tells which local sharing the open question is about.
 /// </param>
 internal sealed record CopiedTable(
     string Table,

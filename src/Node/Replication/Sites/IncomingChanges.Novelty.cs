@@ -76,8 +76,10 @@ internal static partial class IncomingChanges
             return false;
         }
 
-        // A record can revive a row that has expired here, because the other site has kept it alive. If that site has
-        // not seen all writes of the row yet, the merge would skip the record. It sends the row again once it has.
+        // One kind of record must wait although it adds something. Example: a row had the write a from this site and b
+        // from the other, and both have expired here. The other site has kept b alive, and has not received a. Reviving
+        // only b would let a client overwrite a without having read it. So the record does not count as new. That site
+        // sends the row again once it has both writes.
         return stored.Lacks(incoming) && !stored.MustDelayRevival(incoming);
     }
 

@@ -50,8 +50,8 @@ internal static partial class IncomingChanges
     }
 
     /// <summary>
-    /// Like <see cref="ParseAndValidate"/>, for a change in a table copy. A copy has only rows and lost versions of its one table:
-    /// the other kinds describe what a transaction in the change log did.
+    /// Like <see cref="ParseAndValidate"/>, for a change in a table copy. A copy has only rows and lost versions of its
+    /// one table: the other kinds describe what a transaction in the change log did.
     /// </summary>
     public static SharedRecord ParseAndValidateCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost

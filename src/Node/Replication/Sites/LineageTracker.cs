@@ -179,6 +179,12 @@ internal sealed class LineageTracker(LocalSite local)
     /// Why two tables must stay apart; null if they may merge. <c>copiedRemoteBase</c> is the other site's sharing that
     /// this site has copied; 0 for none.
     /// </summary>
+    /// <remarks>
+    /// Example of leaving: this site ends its sharing A1 of a table that it had with B, and later shares a table of
+    /// that name as A2. The two stay apart until the owner of B's table adds this site again. While B still follows A1,
+    /// it has not even noticed the departure, so that can't have happened. This is why <c>HasLeft</c> is told which
+    /// sharing the other side has copied.
+    /// </remarks>
     private static string? WhyKeptApart(
         AdvertisedTable advertised,
         TableLineage localLineage,
@@ -191,8 +197,8 @@ internal sealed class LineageTracker(LocalSite local)
             return null;
         }
 
-        // This site has left the other's table, and stays out until that table's owner adds it again. The owner can't
-        // have done so while the other site still follows this site's ended sharing, which "Follows" would name.
+        // This site has left the other's table, and was not added again. Follows is the local sharing that the other
+        // site has copied: A1 in the example.
         var copiedLocalBase = advertised.Follows;
         if (localLineage.HasLeft(remoteLineage, copiedByOther: copiedLocalBase))
         {

@@ -140,7 +140,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
         catch when (deltas is { HasSeenDelta: true })
         {
-            // The deltas may be the cause, so the retry requests this page with whole rows.
+            // The deltas may be the cause, so the link requests whole rows until it has passed this page, and at least
+            // the page's first revision.
             _wholeRowsUntil = (site.Id, Math.Max(head.Next, _cursor.Next + 1));
             throw;
         }

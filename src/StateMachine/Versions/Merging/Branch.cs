@@ -109,6 +109,11 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             .MaxBy(static value => value.Stamp);
 
     /// <summary>Joins a set or a map. An item is an element of the set, or a member of the map.</summary>
+    /// <remarks>
+    /// Example: A and B start from the set [1,2]. A removes 2, and B adds 3. Both still have 1, so it is common. A has
+    /// seen the write of 2 and no longer has it, so 2 goes. A has not seen the write of 3, so 3 stays. The join has 1
+    /// and 3.
+    /// </remarks>
     private static MergedColumn.Collection JoinItems(bool isMap, List<ColumnState> states)
     {
         // Only the branches in which the column has the chosen form take part.
@@ -123,10 +128,11 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             .Aggregate(branches[0].Items, static (items, branch) => items.Intersect(branch.Items));
         var joined = IndexOf(isMap, common);
 
-        // 2. Rarely, a branch also has a common item in a second spelling, such as 1.0 for 1. The writes of both must
-        // be decided together, so then no item counts as common.
+        // 2. Rarely, one item is stored in two spellings, such as 1 and 1.0, and the writes of both must be decided
+        // together. If a common item has a second spelling, step 1 is undone, and step 3 decides all items.
         var remainingItems = branches.SelectMany(branch => branch.Items.Except(common));
-        if (joined.HasUnitedSpellings || remainingItems.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
+        var areTwoSpellingsCommon = joined.HasUnitedSpellings;
+        if (areTwoSpellingsCommon || remainingItems.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
         {
             common = ItemList.Empty;
             joined = IndexOf(isMap, common);

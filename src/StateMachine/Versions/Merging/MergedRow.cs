@@ -100,12 +100,14 @@ public sealed partial class MergedRow
         Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
 
     /// <summary>
-    /// The row's sum columns, which outlast its branches. A sum has a part for each writer, and this has the newest
-    /// state of each part. A write that creates a deleted row again needs them to cancel the old amounts.
+    /// The row's sum columns, which are kept even after the row is deleted. A sum stores what each writer has added as
+    /// a separate part, and this has the newest state of each part.
     /// </summary>
     /// <remarks>
-    /// Example: A has added 5, and the row is deleted and created again with the sum 0. A concurrent update survives
-    /// the delete, and its branch still has A's 5. The join would count that, unless the new branch has a -5 for it.
+    /// They are needed when a deleted row is created again. Example: A adds 5 to a sum. B deletes the row, and creates
+    /// it again with the sum 0. Meanwhile C updates another column, so C's branch survives the delete, with A's 5 in
+    /// it. The join of B's and C's branches would show 5. To prevent that, B finds A's 5 here, and writes a -5 into its
+    /// branch.
     /// </remarks>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 

@@ -126,9 +126,10 @@ internal sealed partial class HintedRowDelivery
             return false;
         }
 
-        // These responses may be the first to report that a table has abandoned this disk (--accept-loss), whose rows
-        // must then stay out of it. BlocksAny shows that only until AbandonedRows has set them aside, and this page was
-        // read before. So also stop if the list of abandoned disks (Losses) has changed.
+        // While this node was away, an operator may have let the table continue without its disk (--accept-loss). Its
+        // rows must then never be sent, because clients may have deleted them since. The responses above may have
+        // brought that news. BlocksAny is true from then until the rows are moved to a file. If even that has happened
+        // by now, only the changed list of losses shows that this page is outdated.
         if (services.Abandoned.BlocksAny || !lossesBefore.Equals(services.Gossip.State.Losses))
         {
             return false;
@@ -160,9 +161,10 @@ internal sealed partial class HintedRowDelivery
         // crash it would serve the partition again, without the rows.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
-        // Record the removal before it happens, for two reasons. This node gets a new origin (writer id) in the
-        // partition, because a stamp of the old one would claim to include its earlier writes, which are being removed.
-        // And the generation tells sweeps how recently it had hinted rows, which could bring deleted rows back.
+        // Record the removal before it happens. That stores two things for the partition:
+        // - A new origin (writer id). A stamp of the old one would claim to include the writes that are removed here.
+        // - The generation, as the last one in which this node had hinted rows. Such a row may be an old value of a
+        //   deleted one, so a sweep keeps the tombstones until no member has had any for a generation.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
         await replica
             .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])
@@ -172,7 +174,7 @@ internal sealed partial class HintedRowDelivery
         ReadOnlyMemory<byte> RemoveIfSame(StoredReplicaRow delivered, ReadOnlyMemory<byte> stored)
         {
             // The row stays for a later pass if it was written since, or has other owners now. It also stays if the
-            // generation has risen, because the one stored above would then hide from the sweep that it was still here.
+            // generation has risen, say from 7 to 8: the record above says 7, although the row was still here in 8.
             var isSame =
                 stored.Span.SequenceEqual(delivered.Record)
                 && services.ReplicasOf(partition).Version == setVersion

@@ -100,9 +100,9 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>
-    /// Whether the reservation covers the pages so far. It is sized for the pages of two replicas, but more nodes may
-    /// respond here. So it must cover the largest page, and half of the total: four pages of 1 MiB count as two of
-    /// 2 MiB. <c>TryCover</c> enlarges the reservation if the budget allows that.
+    /// Whether the reserved memory holds the pages so far. <c>TryCover</c> takes the length of one page, and provides
+    /// for two of that length, enlarging the reservation if the budget allows. More than two nodes may respond here, so
+    /// it is given half of the total, or the largest page if that is more. Four pages of 1 MiB count as two of 2 MiB.
     /// </summary>
     private bool FitsMemory(RecordReservation? reservation)
     {

@@ -129,9 +129,15 @@ internal sealed record RetryInfo(RetryKind Kind)
     }
 
     /// <summary>
-    /// Whether a row is known to have been written since the first attempt, in a table where the newest write wins.
-    /// This write then counts as replaced by that one, whether or not an earlier attempt was applied.
+    /// Whether a row is known to have been written since the first attempt, in a table where the newest write wins. The
+    /// client can then be told that its write no longer matters, whether or not an earlier attempt was applied.
     /// </summary>
+    /// <remarks>
+    /// Example: the first attempt found a row that was last written at 10:00, and now its last write is from 10:05. If
+    /// that attempt read a majority, it would have found any write that a majority had stored, so this one came later.
+    /// If it read fewer replicas, those may just have missed it. Then the write counts only if the client's age shows
+    /// that the attempt had started by 10:05.
+    /// </remarks>
     public bool IsCertainlyOvertaken(RowVersions row, long now)
     {
         var latest = Tombstones.Latest(row.Seen);
@@ -139,10 +145,9 @@ internal sealed record RetryInfo(RetryKind Kind)
         // In such a table, a state is the time of the row's last write, so a greater one is a later write.
         var isNewerThanWasRead = StatesBefore.Count > 0 && latest > StatesBefore.Max();
 
-        // That write may still be older than the first attempt, if the replicas which reported the states had missed
-        // it. States from a majority rule that out. With fewer, the write's time must show that it came later. Without
-        // an age, that comparison is false.
-        return isNewerThanWasRead && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
+        // This is false if the client has sent no age, because the start is then null.
+        var isStampedAfterFirstAttempt = latest >= FirstAttemptAt(now);
+        return isNewerThanWasRead && (AreStatesFromMajority || isStampedAfterFirstAttempt);
     }
 
     /// <summary>

@@ -78,8 +78,10 @@ internal readonly record struct VersionedWrite(
     }
 
     /// <summary>
-    /// Whether the client can't tell if this is a retry (<see cref="RetryKind.Maybe"/>, as from a browser), and the row
-    /// may already reflect an earlier attempt. Applying the write again would then undo what others did since.
+    /// Whether a put or a delete must be rejected because it may be a hidden retry. A browser can resend a request by
+    /// itself, so its client marks every attempt as <see cref="RetryKind.Maybe"/>. If the row is still as the client
+    /// has read it, the write is safe. If not, the change may be its own first attempt, and applying it again would
+    /// undo what others did since.
     /// </summary>
     /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>

@@ -27,9 +27,10 @@ internal sealed class ServedTables(string dataFolder)
     public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(LineOfHistory(history)));
 
     /// <summary>
-    /// Records that version 0.4.0 or later has stored this history's id in a folder here, so that the id is reliable
-    /// (see <see cref="FolderMetadata.IsHistoryReliable"/>). Version 0.3.0 could keep the former history's id after a
-    /// recovery. It leaves the line unchanged, so the line survives a downgrade.
+    /// Records that the replica has run in a history, under version 0.4.0 or later. Version 0.3.0 writes no such line,
+    /// and may leave the former history's id in the replica's folder after a recovery. So if a folder's tables are
+    /// listed here but the current history is not, the folder may be current although its id looks old. A downgrade
+    /// keeps the line.
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(LineOfHistory(history)));
 
