@@ -149,7 +149,10 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         }
 
         var localSite = OwnSite.Read(rows)?.Name;
-        return [.. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.RemoteHome?.Name)];
+        return
+        [
+            .. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.RemoteHome?.Name),
+        ];
     }
 
     /// <summary>
