@@ -125,33 +125,15 @@ internal sealed class GlobalOptions
         string? caFile = null
     )
     {
-        var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
-        var environmentToken = terminal.Environment("RAFT_TOKEN");
-        var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", environmentToken, terminal);
-        // Warn if both variables are set and disagree. A file on the command line overrides them on purpose.
-        var isSpecified = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
-        if (
-            file.Length > 0
-            && !isSpecified
-            && !string.IsNullOrWhiteSpace(environmentToken)
-            && environmentToken.Trim() != token
-        )
-        {
-            terminal.Error.WriteLine(
-                $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them."
-            );
-        }
-
+        var (token, file) = TokenOf(tokenFile ?? parsed.GetValue(TokenFile), terminal);
+        var authorities = FileOf(caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA"));
         var options = new RaftClusterOptions
         {
             Token = token,
             // Reread the file, because a lock may be held for months while tokens rotate. A pipe, which has no length,
             // can be read only once.
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
-            Authorities = (caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA"))
-                is { Length: > 0 } authorities
-                ? ReadAuthorities(authorities, terminal)
-                : null,
+            Authorities = authorities is null ? null : ReadAuthorities(authorities, terminal),
             CertificateFile = FileOf(parsed.GetValue(Certificate) ?? terminal.Environment("RAFT_CERT")),
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
@@ -160,6 +142,31 @@ internal sealed class GlobalOptions
         // Only an explicit timeout interrupts a transfer that is making progress.
         var isTimeoutSpecified = parsed.GetResult(Timeout) is { Implicit: false };
         return isTimeoutSpecified ? options with { Patience = parsed.GetValue(Timeout) } : options;
+    }
+
+    /// <summary>
+    /// Finds the token: in the file that the command line names, or else in RAFT_TOKEN_FILE, or else in RAFT_TOKEN.
+    /// </summary>
+    /// <returns>The token, or null for none; and its file, which is empty if it has none.</returns>
+    private static (string? Token, string File) TokenOf(string? specifiedFile, Terminal terminal)
+    {
+        var file = specifiedFile ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
+        var environmentToken = terminal.Environment("RAFT_TOKEN");
+        if (file.Length == 0)
+        {
+            return (Token("RAFT_TOKEN", environmentToken, terminal), file);
+        }
+
+        // Warn if both variables are set and disagree. A file on the command line overrides them on purpose.
+        var token = ReadToken(file, terminal);
+        if (specifiedFile is null && !string.IsNullOrWhiteSpace(environmentToken) && environmentToken.Trim() != token)
+        {
+            terminal.Error.WriteLine(
+                $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them."
+            );
+        }
+
+        return (token, file);
     }
 
     private static string? FileOf(string? specified) => string.IsNullOrEmpty(specified) ? null : specified;

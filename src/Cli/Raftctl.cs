@@ -24,21 +24,7 @@ internal static class Raftctl
             parsed = Root(terminal).Parse(LockCommand.ForList(args), Grammar);
         }
 
-        // Two mistakes escape the parser: another program's arguments that are not after '--', and a value that would
-        // be lost. The first is reported instead of the parser's errors, because those follow from it.
-        var error =
-            RunningCommand.Validate(parsed)
-            ?? (parsed.Errors.Count > 0 ? null : ParseErrors.OfValue(parsed, terminal.IsPiped));
-        string[] errors = [];
-        if (error is not null)
-        {
-            errors = [error];
-        }
-        else if (parsed.Errors.Count > 0)
-        {
-            errors = [.. ParseErrors.Of(parsed)];
-        }
-
+        var errors = ErrorsOf(parsed, terminal);
         if (errors.Length > 0)
         {
             foreach (var message in errors)
@@ -50,25 +36,7 @@ internal static class Raftctl
             return ExitCodes.Usage;
         }
 
-        // The remaining checks only warn of likely mistakes, and the command still runs.
-        if (RunningCommand.WarningOf(parsed) is { } advice)
-        {
-            await terminal.Error.WriteLineAsync($"raftctl: {advice}");
-        }
-
-        if (ParseErrors.WarningOf(parsed) is { } warning && !args.Contains("--json"))
-        {
-            await terminal.Error.WriteLineAsync($"raftctl: {warning}");
-        }
-
-        if (WildcardPrefixOf(parsed) is { } pattern && !args.Contains("--json"))
-        {
-            await terminal.Error.WriteLineAsync(
-                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. "
-                    + $"'{pattern}' means keys that have a * there."
-            );
-        }
-
+        await WarnOfMistakesAsync(parsed, terminal, isJson: args.Contains("--json"));
         var configuration = new InvocationConfiguration
         {
             Output = terminal.Out,
@@ -138,6 +106,51 @@ internal static class Raftctl
         help.Aliases.Remove("/?");
         ExampleHelp.Extend(root, terminal);
         return root;
+    }
+
+    /// <summary>The errors that keep a command line from running; empty if it has none.</summary>
+    private static string[] ErrorsOf(ParseResult parsed, Terminal terminal)
+    {
+        // The command that 'lock' or 'elect' is to run must follow '--'. The parser's errors would follow from that.
+        if (RunningCommand.Validate(parsed) is { } missingDashes)
+        {
+            return [missingDashes];
+        }
+
+        if (parsed.Errors.Count > 0)
+        {
+            return [.. ParseErrors.Of(parsed)];
+        }
+
+        // The parser accepts a mistyped option as a key or a value, and the real value would then be lost.
+        return ParseErrors.OfValue(parsed, terminal.IsPiped) is { } lostValue ? [lostValue] : [];
+    }
+
+    /// <summary>Warns of likely mistakes in a command line that still runs.</summary>
+    private static async Task WarnOfMistakesAsync(ParseResult parsed, Terminal terminal, bool isJson)
+    {
+        if (RunningCommand.WarningOf(parsed) is { } missingName)
+        {
+            await terminal.Error.WriteLineAsync($"raftctl: {missingName}");
+        }
+
+        if (isJson)
+        {
+            return;
+        }
+
+        if (ParseErrors.WarningOf(parsed) is { } optionAsArgument)
+        {
+            await terminal.Error.WriteLineAsync($"raftctl: {optionAsArgument}");
+        }
+
+        if (WildcardPrefixOf(parsed) is { } pattern)
+        {
+            await terminal.Error.WriteLineAsync(
+                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. "
+                    + $"'{pattern}' means keys that have a * there."
+            );
+        }
     }
 
     /// <summary>

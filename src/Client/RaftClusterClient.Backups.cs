@@ -4,7 +4,11 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Client;
 
-/// <content>Backups.</content>
+/// <content>
+/// The part of the client that downloads a backup. A backup is too long to buffer and retry as other responses are, so
+/// this part sends its request directly over the client's connections (<c>_transport</c>). From <c>_dispatcher</c> and
+/// <c>_requests</c> it takes only the client's options.
+/// </content>
 public partial class RaftClusterClient
 {
     private const int BackupChunk = 128 << 10;
@@ -48,23 +52,14 @@ public partial class RaftClusterClient
             using var response = await _transport.Http.SendAsync(request, either.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                var rejection = await ResponseReader.ReadAsync(
-                    response,
-                    _dispatcher.Options.Time,
-                    timer: null,
-                    max: null,
-                    either.Token
-                );
-                throw RetryPolicy.IsUnavailable(rejection.Status)
-                    ? new ClusterUnavailableException(rejection.Failure, endpoint)
-                    : new RaftClusterException(rejection.Failure, endpoint);
+                throw await RejectionOfAsync(response, endpoint, either.Token);
             }
 
             hasStarted = true;
             using var validator = new BackupStream();
             await using var body = await response.Content.ReadAsStreamAsync(either.Token);
             var chunk = new byte[BackupChunk];
-            while (await ReadAsync(body, chunk, silence, either.Token) is > 0 and var count)
+            while (await ReadBackupChunkAsync(body, chunk, silence, either.Token) is > 0 and var count)
             {
                 validator.Append(chunk.AsSpan(0, count));
                 await target.WriteAsync(chunk.AsMemory(0, count), cancellation);
@@ -93,7 +88,25 @@ public partial class RaftClusterClient
         }
     }
 
-    private static async ValueTask<int> ReadAsync(
+    /// <summary>Reads an error response, and returns the exception for it.</summary>
+    private async Task<RaftClusterException> RejectionOfAsync(
+        HttpResponseMessage response,
+        Uri endpoint,
+        CancellationToken cancellation
+    )
+    {
+        var time = _dispatcher.Options.Time;
+        var rejection = await ResponseReader.ReadAsync(response, time, timer: null, max: null, cancellation);
+        return RetryPolicy.IsUnavailable(rejection.Status)
+            ? new ClusterUnavailableException(rejection.Failure, endpoint)
+            : new RaftClusterException(rejection.Failure, endpoint);
+    }
+
+    /// <summary>
+    /// Reads the next bytes of a backup, and returns their number; 0 at its end. The timer of
+    /// <paramref name="silence"/> runs only during this read.
+    /// </summary>
+    private static async ValueTask<int> ReadBackupChunkAsync(
         Stream body,
         byte[] chunk,
         CancellationTokenSource silence,

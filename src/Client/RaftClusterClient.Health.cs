@@ -2,7 +2,11 @@ using System.Net;
 
 namespace RaftCluster.Client;
 
-/// <content>The reads of the health check.</content>
+/// <content>
+/// The part of the client that makes the reads of <see cref="RaftClusterHealthCheck"/>. It reads one key of <c>kv</c>,
+/// or, if the token may not read that key, makes a request that names no row. <c>_requests</c> builds a call, and
+/// <c>_dispatcher</c> sends it.
+/// </content>
 public partial class RaftClusterClient
 {
     /// <summary>The key that health checks read. It need not exist: "not found" also counts as success.</summary>

@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <content>Leadership transfer, failover and draining.</content>
+/// <content>
+/// The part of the client that changes which node leads: leadership transfer, failover and draining. Each is one POST,
+/// which <c>PostAsync</c> retries only if it was certainly not applied.
+/// </content>
 public partial class RaftClusterClient
 {
     /// <summary>Transfers leadership to another node.</summary>

@@ -99,23 +99,25 @@ public sealed class ReplicaTable<T>
     /// <summary>Creates the change that <see cref="PatchAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Patch(ReplicaRow<T> read, T value)
     {
-        // Round-trip the base through the app's type, so that columns it drops or formats differently don't count as
-        // changes. Deserialize again, because the app may have mutated the object it was given.
+        // A change is uploaded as two rows: the base, which the app saw, and the value, which it wants.
+        // First find the changed columns. The stored row goes through the app's type for that, so that columns which
+        // the type drops or formats differently don't count. read.Value won't do, because the app may have mutated it.
         var stored = RequireSameTable(read).Json;
         var before = new RowJson(JsonOf(ValueOf(stored)));
         var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
-        // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling. Of a
-        // merged column it applies the difference between base and value, so there both have the app's spelling.
+        // The cluster checks a plain column for conflicts by comparing it with the base, so there the base keeps the
+        // JSON as it was stored. To a merged column, such as a sum, the cluster applies the difference between base and
+        // value, so there both must be written by the app's type.
         var shape = _store.Rows.ShapeOf(Name);
         var baseRow = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
         // CopyColumns changes baseRow in place, so the base is serialized first, and then turned into the new value.
+        var baseJson = baseRow.ToBytes();
+        var valueJson = baseRow.CopyColumns(changed, after).ToBytes();
+
         // Earlier has what the app has already written from this same read, so that its writes don't conflict.
-        return new ReplicaChange(Name, read.Key, baseRow.ToBytes(), baseRow.CopyColumns(changed, after).ToBytes())
-        {
-            Earlier = read.Written,
-        };
+        return new ReplicaChange(Name, read.Key, baseJson, valueJson) { Earlier = read.Written };
     }
 
     /// <summary>Creates the change that <see cref="DeleteAsync"/> makes, for use in a multi-row write.</summary>

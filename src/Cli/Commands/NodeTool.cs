@@ -33,32 +33,14 @@ internal static class NodeTool
             {
                 if (start.RedirectStandardOutput)
                 {
-                    var reading = Task.WhenAll(
-                        process.StandardError.ReadToEndAsync(context.Cancellation),
-                        process.StandardOutput.ReadToEndAsync(context.Cancellation)
-                    );
-                    // Show the progress line until both outputs have ended: standard error is first, and standard
-                    // output second.
-                    var output = await new ProgressLine(terminal).WhileAsync(
-                        reading.WaitAsync(context.Cancellation),
-                        progress!
-                    );
-                    await terminal.Error.WriteAsync(output[0]);
-                    await terminal.Out.WriteAsync(output[1]);
+                    await ShowProgressThenOutputAsync(context, process, progress!);
                 }
 
                 await process.WaitForExitAsync(context.Cancellation);
             }
             catch (OperationCanceledException)
             {
-                if (!OperatingSystem.IsWindows() && !process.HasExited)
-                {
-                    // On Ctrl-C, first ask it to stop, so that it can remove what it has restored so far.
-                    Posix.Send(process.Id, Posix.SIGTERM);
-                    process.WaitForExit(TimeSpan.FromSeconds(30));
-                }
-
-                process.Kill();
+                Stop(process);
                 throw;
             }
 
@@ -68,5 +50,32 @@ internal static class NodeTool
         {
             return context.Fail(ExitCodes.Local, "node-program", failed.Message);
         }
+    }
+
+    /// <summary>Shows the progress line until the program's output has ended, and then prints that output.</summary>
+    private static async Task ShowProgressThenOutputAsync(
+        CommandContext context,
+        Process process,
+        Func<string> progress
+    )
+    {
+        var errors = process.StandardError.ReadToEndAsync(context.Cancellation);
+        var output = process.StandardOutput.ReadToEndAsync(context.Cancellation);
+        var reading = Task.WhenAll(errors, output).WaitAsync(context.Cancellation);
+        _ = await new ProgressLine(context.Terminal).WhileAsync(reading, progress);
+        await context.Terminal.Error.WriteAsync(await errors);
+        await context.Terminal.Out.WriteAsync(await output);
+    }
+
+    /// <summary>First asks the program to stop, so that it can remove what it has restored so far.</summary>
+    private static void Stop(Process process)
+    {
+        if (!OperatingSystem.IsWindows() && !process.HasExited)
+        {
+            Posix.Send(process.Id, Posix.SIGTERM);
+            process.WaitForExit(TimeSpan.FromSeconds(30));
+        }
+
+        process.Kill();
     }
 }

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json;
 using RaftCluster.Client;
-using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
@@ -16,22 +15,6 @@ internal static class StatusCommand
     /// The column count of the narrowest table, which omits the addresses. They are then printed below it.
     /// </summary>
     private const int NarrowestColumnCount = 6;
-
-    /// <summary>The headings of <c>--disk</c>, in the order of the sizes in <see cref="SizesOf"/>.</summary>
-    private static readonly string[] _diskCategories =
-    [
-        "rows",
-        "copies",
-        "log",
-        "spare",
-        "snapshots",
-        "backups",
-        "aside",
-        "other",
-        "free",
-        "total",
-        "reserve",
-    ];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -69,34 +52,31 @@ internal static class StatusCommand
     )
     {
         var views = await Task.WhenAll(
-            endpoints.Select(at => NodeView.QueryAsync(client, at, timeLimit, cancellation))
+            endpoints.Select(endpoint => NodeView.QueryAsync(client, endpoint, timeLimit, cancellation))
         );
-        var known = views.Where(view => view.Status is not null).Select(view => view.Status!.Node).ToHashSet();
+        var responded = views.Where(view => view.Status is not null).Select(view => view.Status!.Node).ToHashSet();
         var members = views.SelectMany(view => view.Status?.Members ?? []).DistinctBy(member => member.Id).ToArray();
-        var others = members.Where(member =>
-            member.Url is not null && !known.Contains(member.Id) && !endpoints.Contains(member.Url)
+        var unasked = members.Where(member =>
+            member.Url is not null && !responded.Contains(member.Id) && !endpoints.Contains(member.Url)
         );
-        var more = await Task.WhenAll(
-            others.Select(member => NodeView.QueryAsync(client, member.Url!, timeLimit, cancellation))
+        var memberViews = await Task.WhenAll(
+            unasked.Select(member => NodeView.QueryAsync(client, member.Url!, timeLimit, cancellation))
         );
-        if (
-            views.Concat(more).All(view => view.Status is null)
-            && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } rejection
-        )
+        NodeView[] all = [.. views, .. memberViews];
+        var rejection = views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null);
+        if (rejection is not null && all.All(view => view.Status is null))
         {
             // The nodes are reachable, and the problem is the token.
             throw rejection;
         }
 
         // A node that did not respond gets its name from the others' lists of members.
-        var named = views
-            .Concat(more)
-            .Select(view =>
-                view with
-                {
-                    Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
-                }
-            );
+        var named = all.Select(view =>
+            view with
+            {
+                Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
+            }
+        );
 
         // A foreign node is one of another cluster. Two endpoints may lead to the same node; it is shown once.
         return
@@ -137,55 +117,67 @@ internal static class StatusCommand
         }
         else
         {
-            var canvas = context.Terminal.Canvas;
-            // Use the first of these tables that fits the terminal's width.
-            var table = canvas.Fitting(
-                TableOf(report),
-                NarrowTableOf(report, withAddress: true),
-                NarrowTableOf(report, withAddress: false)
-            );
-            canvas.Write(table);
-            if (table.Columns.Count == NarrowestColumnCount)
-            {
-                report
-                    .Views.ToList()
-                    .ForEach(view =>
-                        context.Terminal.Out.WriteLine(
-                            $"{view.Id ?? "?"}: {view.Url.GetLeftPart(UriPartial.Authority)}"
-                        )
-                    );
-            }
+            await PrintTablesAsync(context.Terminal, report, showsDisks: context.Parsed.GetValue(disk));
+            await WarnOfMissingNodesAsync(context.Terminal, report);
+        }
 
-            // A sentence on whether the cluster uses the newest formats.
-            if (report.Formats is { } formats)
-            {
-                await context.Terminal.Out.WriteLineAsync(formats);
-            }
+        await WarnAsync(context, report);
+        return ExitCodeOf(context, report);
+    }
 
-            foreach (var line in report.Views.SelectMany(BackupLines))
+    private static async Task PrintTablesAsync(Terminal terminal, StatusReport report, bool showsDisks)
+    {
+        // Use the first of these tables that fits the terminal's width.
+        var canvas = terminal.Canvas;
+        var table = canvas.Fitting(
+            StatusTables.Full(report),
+            StatusTables.Narrow(report, withAddress: true),
+            StatusTables.Narrow(report, withAddress: false)
+        );
+        canvas.Write(table);
+        if (table.Columns.Count == NarrowestColumnCount)
+        {
+            foreach (var view in report.Views)
             {
-                await context.Terminal.Out.WriteLineAsync(line);
-            }
-
-            if (context.Parsed.GetValue(disk))
-            {
-                canvas.Write(canvas.Fitting(DisksOf(report), TransposedDisksOf(report)));
-            }
-
-            foreach (var view in report.Views.Where(view => view.Status is null))
-            {
-                var problem = view switch
-                {
-                    { IsForeign: true } => "is none of these",
-                    { Denied: not null } => "refuses to say",
-                    _ => "is unreachable",
-                };
-                await context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: {view.Id ?? view.Url.Authority} {problem}: {view.Failure}"
-                );
+                terminal.Out.WriteLine($"{view.Id ?? "?"}: {view.Url.GetLeftPart(UriPartial.Authority)}");
             }
         }
 
+        // A sentence on whether the cluster uses the newest formats.
+        if (report.Formats is { } formats)
+        {
+            await terminal.Out.WriteLineAsync(formats);
+        }
+
+        foreach (var line in report.Views.SelectMany(BackupLines))
+        {
+            await terminal.Out.WriteLineAsync(line);
+        }
+
+        if (showsDisks)
+        {
+            canvas.Write(canvas.Fitting(StatusTables.Disks(report), StatusTables.TransposedDisks(report)));
+        }
+    }
+
+    /// <summary>Says why a node has given no status, for each such node.</summary>
+    private static async Task WarnOfMissingNodesAsync(Terminal terminal, StatusReport report)
+    {
+        foreach (var view in report.Views.Where(view => view.Status is null))
+        {
+            var problem = view switch
+            {
+                { IsForeign: true } => "is none of these",
+                { Denied: not null } => "refuses to say",
+                _ => "is unreachable",
+            };
+            await terminal.Error.WriteLineAsync($"raftctl: {view.Id ?? view.Url.Authority} {problem}: {view.Failure}");
+        }
+    }
+
+    /// <summary>Warns of failing backups, incomplete replicas, and nodes of different versions.</summary>
+    private static async Task WarnAsync(CommandContext context, StatusReport report)
+    {
         foreach (var (id, backup) in report.Views.Select(view => (view.Id, view.Status?.Backup)))
         {
             if (backup?.Error is { } error)
@@ -207,7 +199,11 @@ internal static class StatusCommand
         {
             await context.Terminal.Error.WriteLineAsync($"raftctl: {skew}");
         }
+    }
 
+    /// <summary>Reports the worst problem as the command's failure, and returns the exit code.</summary>
+    private static int ExitCodeOf(CommandContext context, StatusReport report)
+    {
         if (report.ReplicasDiffer)
         {
             return context.Fail(
@@ -236,150 +232,5 @@ internal static class StatusCommand
                 "no reachable node leads",
                 "A majority of the members must run and reach each other."
             );
-    }
-
-    private static Table TableOf(StatusReport report)
-    {
-        var table = new Table()
-            .Border(TableBorder.Rounded)
-            .AddColumns("node", "role")
-            .AddNumbers("term", "commit", "applied", "revision", "lag")
-            .AddColumns("state hash", "disk", "http");
-        foreach (var view in report.Views)
-        {
-            _ = table.AddRow([
-                .. Names(report, view),
-                .. Figures(
-                    view,
-                    status => status.Term,
-                    status => status.CommitIndex,
-                    status => status.AppliedIndex,
-                    status => status.Revision
-                ),
-                LagOf(report, view),
-                Markup.Escape(view.Status?.StateHash ?? "-"),
-                DiskOf(view.Status?.Disk),
-                AddressOf(view),
-            ]);
-        }
-
-        return table;
-    }
-
-    /// <summary>
-    /// The most important columns, for a terminal 80 characters wide. --json and 'raftctl doctor' show the rest.
-    /// </summary>
-    private static Table NarrowTableOf(StatusReport report, bool withAddress)
-    {
-        var table = new Table()
-            .Border(TableBorder.Rounded)
-            .AddColumns("node", "role")
-            .AddNumbers("term", "revision", "lag", "free")
-            .AddColumns(withAddress ? ["http"] : []);
-        foreach (var view in report.Views)
-        {
-            var free = view.Status?.Disk switch
-            {
-                null => "-",
-                { Low: true } low => $"[red]{Bytes.Format(low.Free)}[/]",
-                var disk => Bytes.Format(disk.Free),
-            };
-            string[] address = withAddress ? [AddressOf(view)] : [];
-            _ = table.AddRow([
-                .. Names(report, view),
-                .. Figures(view, status => status.Term, status => status.Revision),
-                LagOf(report, view),
-                free,
-                .. address,
-            ]);
-        }
-
-        return table;
-    }
-
-    /// <summary>The cells "node" and "role". A state that needs attention replaces the role.</summary>
-    private static string[] Names(StatusReport report, NodeView view) =>
-        [
-            Markup.Escape(view.Id ?? "?"),
-            view.Status switch
-            {
-                null => view.Denied is not null ? "[red]refuses[/]" : "[red]unreachable[/]",
-                var status when status.Node == report.Leader => "[green]leader[/]",
-                { Rebuilding: not null } => "[yellow]rebuilding[/]",
-                { IncompleteCopies: > 0 } => "[yellow]filling[/]",
-                { Drained: true } => "[yellow]drained[/]",
-                var status => Markup.Escape(status.Role),
-            },
-        ];
-
-    private static IEnumerable<string> Figures(NodeView view, params IEnumerable<Func<ClusterStatus, long>> figures) =>
-        figures.Select(figure => Numbers.Format(view.Status is { } status ? figure(status) : null));
-
-    private static string LagOf(StatusReport report, NodeView view) =>
-        view.Status is not null && report.SnapshotPercentOf(view) is { } percent
-            ? $"snapshot {percent} %"
-            : Numbers.Format(report.LagOf(view));
-
-    private static string AddressOf(NodeView view) => Markup.Escape(view.Url.GetLeftPart(UriPartial.Authority));
-
-    private static string DiskOf(DiskInfo? disk) =>
-        disk switch
-        {
-            null => "-",
-            { Low: true } => $"[red]low: {Bytes.Format(disk.Free)} free[/]",
-            _ => $"{Bytes.Format(disk.Free)} free",
-        };
-
-    private static Table DisksOf(StatusReport report)
-    {
-        var table = new Table().Border(TableBorder.Rounded).AddColumn("disk").AddNumbers(_diskCategories);
-        foreach (var (node, sizes) in SizesOf(report))
-        {
-            _ = table.AddRow([node, .. sizes.Select(Bytes.Format)]);
-        }
-
-        return table;
-    }
-
-    /// <summary>The disk table transposed, with a column for each node, which fits a narrow terminal.</summary>
-    private static Table TransposedDisksOf(StatusReport report)
-    {
-        var nodes = SizesOf(report).ToList();
-        var table = new Table()
-            .Border(TableBorder.Rounded)
-            .AddColumn("disk")
-            .AddNumbers([.. nodes.Select(static each => each.Node)]);
-        foreach (var (at, part) in _diskCategories.Index())
-        {
-            _ = table.AddRow([part, .. nodes.Select(each => Bytes.Format(each.Sizes[at]))]);
-        }
-
-        return table;
-    }
-
-    private static IEnumerable<(string Node, long[] Sizes)> SizesOf(StatusReport report)
-    {
-        foreach (var view in report.Views)
-        {
-            if (view.Status is { Disk: { } disk } status)
-            {
-                yield return (
-                    Markup.Escape(status.Node),
-                    [
-                        disk.Rows,
-                        disk.Copies,
-                        disk.Log,
-                        disk.Spare,
-                        disk.Snapshots,
-                        disk.Backups,
-                        disk.Aside,
-                        disk.Other,
-                        disk.Free,
-                        disk.Total,
-                        disk.Reserve,
-                    ]
-                );
-            }
-        }
     }
 }

@@ -8,6 +8,7 @@ internal static class ClusterChecks
 {
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes) =>
         [
+            .. NodesWithoutStatus(nodes),
             .. Quorum(nodes),
             .. Leader(nodes),
             .. TwoHistories(nodes) is { } two ? [two] : Replicas(nodes),
@@ -16,13 +17,9 @@ internal static class ClusterChecks
             .. Settings(nodes),
         ];
 
-    /// <summary>
-    /// Reports each node that belongs to another cluster, rejects the token or does not respond. Then it checks whether
-    /// a majority of the voters works.
-    /// </summary>
-    private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)
+    /// <summary>Reports each node that belongs to another cluster, rejects the token or does not respond.</summary>
+    private static IEnumerable<Finding> NodesWithoutStatus(IReadOnlyList<ExaminedNode> nodes)
     {
-        const string check = "quorum";
         foreach (var node in nodes.Where(node => node.View.IsForeign))
         {
             yield return new Finding(
@@ -60,7 +57,12 @@ internal static class ClusterChecks
                         + "catches up."
             );
         }
+    }
 
+    /// <summary>Checks whether a majority of the voters works, and how many more of them may fail.</summary>
+    private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)
+    {
+        const string check = "quorum";
         var voters = nodes
             .SelectMany(node => node.View.Status?.Members ?? [])
             .Where(member => member.Role is "voter")
@@ -80,15 +82,13 @@ internal static class ClusterChecks
             yield break;
         }
 
-        // A voter without any entry beside others with entries has lost its disk, and gives no vote.
+        // A voter with an empty log, while others have entries, has lost its disk. It gives no vote, and neither does
+        // one that is being rebuilt.
         var anyHasEntries = nodes.Any(node => node.View.Status?.LastIndex > 0);
-        var up = nodes
-            .Where(node =>
-                node.View.Status is { Rebuilding: null } ownStatus && (ownStatus.LastIndex > 0 || !anyHasEntries)
-            )
-            .Select(node => node.Name)
-            .Intersect(voters)
-            .Count();
+        bool CanVote(ExaminedNode node) =>
+            node.View.Status is { Rebuilding: null } status && (status.LastIndex > 0 || !anyHasEntries);
+
+        var up = nodes.Where(CanVote).Select(node => node.Name).Intersect(voters).Count();
         var quorum = (voters.Count / 2) + 1;
         var message = $"{up} of {voters.Count} voters work, {quorum} are needed";
         var empty = nodes.Count(node => anyHasEntries && node.View.Status?.LastIndex == 0);
@@ -265,8 +265,8 @@ internal static class ClusterChecks
                 : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, "
                     + $"give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
         // Judge only the part of the difference that measurement error can't explain.
-        apart = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
-        if (apart >= limit)
+        var certainSkew = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
+        if (certainSkew >= limit)
         {
             yield return new Finding(
                 Severity.Critical,
@@ -277,7 +277,7 @@ internal static class ClusterChecks
                     + "and a node that starts with a clock behind its history waits."
             );
         }
-        else if (apart >= limit / 10)
+        else if (certainSkew >= limit / 10)
         {
             // Warn early, from a tenth of the limit on.
             yield return new Finding(

@@ -60,10 +60,10 @@ internal static class ParseErrors
             {
                 // Report only the first unknown word, because those after it are often its arguments.
                 isReported = true;
-                yield return Unknown(
-                    IsBefore(parsed, unknown) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult,
-                    unknown
-                );
+                var meantFor = IsBeforeCommandName(parsed, unknown)
+                    ? (CommandResult)parsed.CommandResult.Parent!
+                    : parsed.CommandResult;
+                yield return Unknown(meantFor, unknown);
             }
         }
     }
@@ -73,7 +73,7 @@ internal static class ParseErrors
     /// before the command's name.
     /// </summary>
     internal static CommandResult HelpOf(ParseResult parsed) =>
-        parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word))
+        parsed.UnmatchedTokens.Any(word => IsBeforeCommandName(parsed, word))
             ? (CommandResult)parsed.CommandResult.Parent!
             : parsed.CommandResult;
 
@@ -103,17 +103,29 @@ internal static class ParseErrors
         // option has shifted the arguments, as in: echo v | raftctl put --tll key.
         if (parsed.GetResult(value)?.Tokens is [var word] && word.Value != "-")
         {
-            return isPiped && OptionLikeArguments(parsed).FirstOrDefault().Word is { } unknown
-                ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it is a key or a value, write it "
-                    + $"behind '--'."
-                : null;
+            return isPiped ? MistypedOption(parsed) : null;
         }
 
-        // As in: put key "$value", where the value is -h.
-        return
-            parsed.Tokens
-                is [.., { Type: TokenType.Argument }, { Type: TokenType.Option, Value: "-h" or "-?" or "--help" } help]
-            ? $"'{help.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it after '--'."
+        return HelpInPlaceOfValue(parsed, value.Name);
+    }
+
+    /// <summary>The error for the first word that looks like an option and is none; null if there is none.</summary>
+    private static string? MistypedOption(ParseResult parsed) =>
+        OptionLikeArguments(parsed).FirstOrDefault().Word is { } unknown
+            ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it is a key or a value, write it "
+                + $"behind '--'."
+            : null;
+
+    /// <summary>The error for a script's <c>put key "$value"</c> whose value is <c>-h</c>; otherwise null.</summary>
+    private static string? HelpInPlaceOfValue(ParseResult parsed, string valueName)
+    {
+        if (parsed.Tokens is not [.., { Type: TokenType.Argument }, { Type: TokenType.Option } last])
+        {
+            return null;
+        }
+
+        return last.Value is "-h" or "-?" or "--help"
+            ? $"'{last.Value}' asks for help, so nothing was written. If it is the {valueName}, write it after '--'."
             : null;
     }
 
@@ -130,7 +142,7 @@ internal static class ParseErrors
     /// <summary>
     /// Whether a word comes before the command's name, as in <c>tables list</c>, and so was meant as a command.
     /// </summary>
-    private static bool IsBefore(ParseResult parsed, string word) =>
+    private static bool IsBeforeCommandName(ParseResult parsed, string word) =>
         parsed.CommandResult.Parent is CommandResult
         && parsed
             .Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken)
@@ -154,20 +166,24 @@ internal static class ParseErrors
         var names = isOption
             ? Options(at)
             : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
-        var closest = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
-        // Prefer another program's name for the same thing, then a close spelling: one edit for every three letters.
-        string? proposal = null;
-        if (_otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]))
+        var suggestion = SuggestionFor(word, names);
+        return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'"
+            + (suggestion is null ? "" : $"; did you mean '{suggestion}'?");
+    }
+
+    /// <summary>
+    /// Which of the valid names was probably meant; null if none is likely. Another program's name for the same thing
+    /// comes first, and then a close spelling: one edit for every three letters.
+    /// </summary>
+    private static string? SuggestionFor(string word, HashSet<string> names)
+    {
+        if (_otherNames.TryGetValue(word, out var ours) && names.Contains(ours.Split(' ')[0]))
         {
-            proposal = other;
-        }
-        else if (closest.Name is not null && closest.Distance <= Math.Max(1, word.Length / 3))
-        {
-            proposal = closest.Name;
+            return ours;
         }
 
-        return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'"
-            + (proposal is null ? "" : $"; did you mean '{proposal}'?");
+        var closest = names.MinBy(name => Distance(name, word));
+        return closest is not null && Distance(closest, word) <= Math.Max(1, word.Length / 3) ? closest : null;
     }
 
     /// <summary>The names of a command's options, including those that it inherits from its parents.</summary>

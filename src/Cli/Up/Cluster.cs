@@ -124,8 +124,9 @@ internal sealed class Cluster : IAsyncDisposable
 
     private async Task WatchAsync(string leader, CancellationToken stop)
     {
-        // The last leader that was published. Its term is 0 until the first poll, and the node is null without one.
-        (string? Node, long Term) known = (leader, 0);
+        // The leader that was last published; null while there is none. Its term is 0 until the first poll.
+        string? publishedLeader = leader;
+        var publishedTerm = 0L;
         try
         {
             while (true)
@@ -133,19 +134,21 @@ internal sealed class Cluster : IAsyncDisposable
                 var nodes = await PollAsync(stop);
                 await _events.WriteAsync(new UpEvent.Polled(nodes), stop);
                 var leads = Leader(nodes);
-                if (leads is null && known.Node is not null)
+                if (leads is null && publishedLeader is not null)
                 {
-                    known = (null, known.Term);
+                    publishedLeader = null;
                     await _events.WriteAsync(new UpEvent.LeaderLost(), stop);
                 }
                 else if (leads is { Status: { } status })
                 {
-                    if (known.Node != leads.Layout.Id || (known.Term != 0 && known.Term != status.Term))
+                    var isReelected = publishedTerm != 0 && publishedTerm != status.Term;
+                    if (publishedLeader != leads.Layout.Id || isReelected)
                     {
                         await _events.WriteAsync(new UpEvent.LeaderChanged(leads.Layout.Id, status.Term), stop);
                     }
 
-                    known = (leads.Layout.Id, status.Term);
+                    publishedLeader = leads.Layout.Id;
+                    publishedTerm = status.Term;
                 }
 
                 await Task.Delay(_pollInterval, _time, stop);
@@ -182,6 +185,8 @@ internal sealed class Cluster : IAsyncDisposable
     private async Task<NodeState> PollAsync(NodeSupervisor supervisor, CancellationToken stop)
     {
         var process = supervisor.Process;
+
+        // The supervisor may not have noticed yet that its process has exited.
         var phase =
             process.Exited.IsCompleted && supervisor.Phase is Phase.Running ? Phase.Restarting : supervisor.Phase;
         ClusterStatus? status = null;

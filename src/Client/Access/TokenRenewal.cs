@@ -7,6 +7,11 @@ namespace RaftCluster.Client;
 /// Caches the token of <see cref="RaftClusterOptions.RenewToken"/>, and renews it before it expires. All requests
 /// share one renewal. It uses the wall clock, which also runs while a device sleeps.
 /// </summary>
+/// <remarks>
+/// For example, a JWT lasts for 60 minutes. From minute 40 on, the next request starts a renewal in the background, and
+/// still uses the old token. A request waits for a renewal only if there is no token, if the token has expired, or if a
+/// node has rejected it. The application's callback is told which token was rejected, so that it can bypass its cache.
+/// </remarks>
 internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<string>> renew, TimeProvider time)
 {
     /// <summary>The part of a JWT's lifetime after which it is renewed.</summary>
@@ -38,7 +43,11 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
             {
                 // A renewal that is due runs in the background. So a callback that is slow or fails delays no request
                 // while the token lasts.
-                _ = now < cached.RenewAt ? null : JoinOrStart(rejected: null, now);
+                if (now >= cached.RenewAt)
+                {
+                    _ = JoinOrStart(rejected: null, now);
+                }
+
                 return cached.Token;
             }
 
@@ -50,7 +59,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
 
             // A renewal that was not told of the rejection may have returned the rejected token from the callback's own
             // cache. In that case loop, and start one that is told.
-            if (_cached!.Token is var token && (token != rejected || renewal.Rejected == rejected))
+            var token = _cached!.Token;
+            var wasToldOfRejection = renewal.Rejected == rejected;
+            if (token != rejected || wasToldOfRejection)
             {
                 return token;
             }
@@ -61,7 +72,11 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     internal string? Peek()
     {
         var now = time.GetUtcNow();
-        _ = now >= _cached?.RenewAt ? JoinOrStart(rejected: null, now) : null;
+        if (now >= _cached?.RenewAt)
+        {
+            _ = JoinOrStart(rejected: null, now);
+        }
+
         return _cached?.Token;
     }
 
@@ -96,19 +111,7 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
         Renewal renewal;
         lock (_gate)
         {
-            // Share the last renewal while it runs. Share it too if it started within the pause, and has failed or was
-            // for the same rejected token, so that no retry loop floods the identity provider. Duration() is the
-            // absolute value, because the wall clock may jump back.
-            if (
-                _last is { Failure.Task: var task } last
-                && (
-                    !task.IsCompleted
-                    || (
-                        (now - last.StartedAt).Duration() < _pause
-                        && (task.Result is not null || last.Rejected == rejected)
-                    )
-                )
-            )
+            if (_last is { } last && CanJoin(last, rejected, now))
             {
                 return last;
             }
@@ -118,6 +121,22 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
 
         _ = RenewAsync(renewal);
         return renewal;
+    }
+
+    /// <summary>Whether a request uses the result of the last renewal, instead of starting another one.</summary>
+    private static bool CanJoin(Renewal last, string? rejected, DateTimeOffset now)
+    {
+        var failure = last.Failure.Task;
+        if (!failure.IsCompleted)
+        {
+            return true;
+        }
+
+        // Right after a renewal that failed, or that was for the same rejected token, another one would only flood the
+        // identity provider. Duration() is the absolute value, because the wall clock may jump back.
+        var isRecent = (now - last.StartedAt).Duration() < _pause;
+        var hasFailed = failure.Result is not null;
+        return isRecent && (hasFailed || last.Rejected == rejected);
     }
 
     private async Task RenewAsync(Renewal renewal)

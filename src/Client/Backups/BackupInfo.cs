@@ -12,6 +12,8 @@ public sealed record BackupInfo
     /// </summary>
     internal const int Format = 3;
 
+    // A header is the magic word (8 bytes), the format (4), the length of the JSON (4), the JSON of this record, and
+    // the SHA-256 of all that.
     private const int FixedBytes = 8 + 4 + 4;
     private const int HashBytes = 32;
     private const int MaximumHeader = 64 << 20;

@@ -5,12 +5,18 @@ namespace RaftCluster.Client;
 /// <summary>
 /// Validates a backup while it is downloaded: parses its header, counts its bytes and verifies its checksums.
 /// </summary>
+/// <remarks>
+/// A backup is a header, its content, a zero byte as the end mark, and the SHA-256 of all that. Its length is unknown
+/// until it ends. So the last 32 bytes are always held back from the hash, because they may be that checksum.
+/// </remarks>
 internal sealed class BackupStream : IDisposable
 {
     private const int HashBytes = 32;
     private const byte EndMark = 0;
 
     private readonly IncrementalHash _content = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+
+    // The first bytes, until they include the whole header.
     private readonly List<byte> _start = [];
 
     // The last bytes so far: at the end they are the checksum of everything before.
@@ -18,7 +24,7 @@ internal sealed class BackupStream : IDisposable
 
     // The byte before the tail. The header also ends with a checksum, so only the end mark identifies a complete
     // backup.
-    private byte _before = byte.MaxValue;
+    private byte _byteBeforeTail = byte.MaxValue;
 
     /// <summary>The backup's header; null until it has been received.</summary>
     internal BackupInfo? Info { get; private set; }
@@ -33,21 +39,35 @@ internal sealed class BackupStream : IDisposable
         Length += bytes.Length;
         if (Info is null)
         {
-            _start.AddRange(bytes);
-            var start = _start.ToArray();
-            if (BackupInfo.LengthOf(start) is > 0 and var length && start.Length >= length)
-            {
-                Info = BackupInfo.Parse(start.AsSpan(0, length));
-                _start.Clear();
-            }
+            CollectHeader(bytes);
         }
 
+        HashAllButTail(bytes);
+    }
+
+    private void CollectHeader(ReadOnlySpan<byte> bytes)
+    {
+        _start.AddRange(bytes);
+        var start = _start.ToArray();
+
+        // The length is 0 while too few bytes have arrived to tell it.
+        var headerLength = BackupInfo.LengthOf(start);
+        if (headerLength > 0 && start.Length >= headerLength)
+        {
+            Info = BackupInfo.Parse(start.AsSpan(0, headerLength));
+            _start.Clear();
+        }
+    }
+
+    /// <summary>Adds bytes to the hash, except for the last 32 so far, which become the tail.</summary>
+    private void HashAllButTail(ReadOnlySpan<byte> bytes)
+    {
         if (bytes.Length > HashBytes)
         {
             // Hash a long chunk in place, instead of concatenating it with the tail.
             _content.AppendData(_tail);
             _content.AppendData(bytes[..^HashBytes]);
-            _before = bytes[^(HashBytes + 1)];
+            _byteBeforeTail = bytes[^(HashBytes + 1)];
             _tail = bytes[^HashBytes..].ToArray();
             return;
         }
@@ -55,7 +75,7 @@ internal sealed class BackupStream : IDisposable
         byte[] seen = [.. _tail, .. bytes];
         var beforeTail = Math.Max(0, seen.Length - HashBytes);
         _content.AppendData(seen.AsSpan(0, beforeTail));
-        _before = beforeTail > 0 ? seen[beforeTail - 1] : _before;
+        _byteBeforeTail = beforeTail > 0 ? seen[beforeTail - 1] : _byteBeforeTail;
         _tail = seen[beforeTail..];
     }
 
@@ -69,7 +89,7 @@ internal sealed class BackupStream : IDisposable
         var content = _content.GetCurrentHash();
         _content.AppendData(_tail);
         var fileHash = _content.GetHashAndReset();
-        if (Info is not { } info || _before != EndMark || !content.AsSpan().SequenceEqual(_tail))
+        if (Info is not { } info || _byteBeforeTail != EndMark || !content.AsSpan().SequenceEqual(_tail))
         {
             throw new InvalidDataException("it is incomplete: it does not end with the checksum of what is before");
         }

@@ -5,6 +5,10 @@ namespace RaftCluster.Client;
 /// threads, so an application that starves its thread pool keeps its leases. Timers fire only once. Threads start on
 /// demand and exit when idle.
 /// </summary>
+/// <remarks>
+/// All timers are in one set, sorted by their due times. Idle threads wait for the earliest one. The thread that takes
+/// a timer runs its callback, and first makes sure that another thread waits for the next timer.
+/// </remarks>
 internal sealed class RenewalThreads : TimeProvider
 {
     /// <summary>
@@ -27,14 +31,14 @@ internal sealed class RenewalThreads : TimeProvider
     );
 
     // Numbers the timers, so that two with the same due time stay distinct in the set.
-    private long _timers;
+    private long _lastTimerNumber;
     private int _threads;
     private int _idleThreads;
 
     /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        var timer = new Timer(this, Interlocked.Increment(ref _timers), () => callback(state));
+        var timer = new Timer(this, Interlocked.Increment(ref _lastTimerNumber), () => callback(state));
         _ = timer.Change(dueTime, period);
         return timer;
     }
@@ -78,7 +82,7 @@ internal sealed class RenewalThreads : TimeProvider
 
     private void Work()
     {
-        while (Next(out var isLastThread) is { } timer)
+        while (WaitForDueTimer(out var isLastThread) is { } timer)
         {
             // The last free thread must stay free for other timers, so its renewal uses asynchronous I/O.
             BlockingCalls.IsEnabled = !isLastThread;
@@ -92,7 +96,7 @@ internal sealed class RenewalThreads : TimeProvider
 
     /// <summary>Waits for the earliest timer. The last thread is the only idle one, when no more may start.</summary>
     /// <returns>The next timer, once it is due; null when this thread is to end.</returns>
-    private Timer? Next(out bool isLastThread)
+    private Timer? WaitForDueTimer(out bool isLastThread)
     {
         var idleSince = GetTimestamp();
         lock (_gate)

@@ -14,6 +14,11 @@ internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, boo
 /// measures inactivity, so a slow transfer that makes progress does not trip it. A node is silent if it does not
 /// respond to the probes of <see cref="NodeMonitor"/> while another node does.
 /// </summary>
+/// <remarks>
+/// An attempt is one request to one node. Its sender reports progress with <see cref="Sent"/> and
+/// <see cref="Received"/>, and passes <see cref="Token"/> to its I/O. A timer calls <see cref="Tick"/>, which checks in
+/// turn the access token, the time limits, and the node.
+/// </remarks>
 internal sealed class AttemptTimer : IDisposable
 {
     /// <summary>How often a waiting attempt checks its node.</summary>
@@ -35,6 +40,8 @@ internal sealed class AttemptTimer : IDisposable
 
     // The length in bytes of the long body that is being sent; 0 before its first chunk, and once a response arrives.
     private long _uploadLength;
+
+    // The longest time between two chunks of that body, which shows how slow the link is.
     private long _longestPauseTicks;
     private volatile bool _isDisposed;
 
@@ -123,15 +130,18 @@ internal sealed class AttemptTimer : IDisposable
 
         var lastProgressAt = Volatile.Read(ref _lastProgressAt);
         var elapsed = Time.GetElapsedTime(StartedAt);
-        // Buffers and proxies hide the progress of an upload's last part, so any sign of life from the node counts as
-        // activity.
+        // Buffers and proxies hide the progress of an upload's last part. So while a slow link could still be carrying
+        // the body, any sign of life from the node counts as activity.
         var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / MinUploadRate;
         var activeAt = mayBeUploading ? Math.Max(lastProgressAt, _monitor.LastReceivedAt(_endpoint)) : lastProgressAt;
 
-        // When an upload saturates the link, probes are lost or late, so the upload's own pace is the better signal.
-        var usualPause = TimeSpan.FromTicks(mayBeUploading ? Volatile.Read(ref _longestPauseTicks) : 0);
-        var idle = Longer(_limits.Idle, usualPause * PausesUntilQuiet);
-        var left = Shorter(idle - Time.GetElapsedTime(activeAt), _limits.Total - elapsed);
+        // When an upload saturates the link, probes are lost or late. So a pause that the upload's own pace explains
+        // counts neither as idleness nor as silence.
+        var toleratedPause = mayBeUploading
+            ? TimeSpan.FromTicks(Volatile.Read(ref _longestPauseTicks)) * PausesUntilQuiet
+            : TimeSpan.Zero;
+        var idleLeft = Longer(_limits.Idle, toleratedPause) - Time.GetElapsedTime(activeAt);
+        var left = Shorter(idleLeft, _limits.Total - elapsed);
         if (left <= TimeSpan.Zero)
         {
             End();
@@ -140,12 +150,7 @@ internal sealed class AttemptTimer : IDisposable
 
         // Probes are useful if there is another node to go to, or to show that the node of an upload is alive.
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
-        var isQuiet = Time.GetElapsedTime(lastProgressAt) >= _monitor.Interval;
-
-        // Check also sends the probe. Other attempts use its result, so it runs even if this one must keep waiting.
-        var isNodeSilent = isWatched && isQuiet && _monitor.Check(_endpoint);
-        var isOverdue = Time.GetElapsedTime(lastProgressAt) >= usualPause * PausesUntilQuiet;
-        if (isNodeSilent && isOverdue && _limits.AbandonsSilentNode)
+        if (isWatched && ShouldAbandonNode(lastProgressAt, toleratedPause))
         {
             Reason = "it fell silent, or is cut off from the others";
             End();
@@ -164,6 +169,20 @@ internal sealed class AttemptTimer : IDisposable
         _timer.Dispose();
         _ = _caller.Unregister();
         _end.Dispose();
+    }
+
+    /// <summary>Has the node probed if the attempt is quiet, and returns whether to give up on that node.</summary>
+    private bool ShouldAbandonNode(long lastProgressAt, TimeSpan toleratedPause)
+    {
+        if (Time.GetElapsedTime(lastProgressAt) < _monitor.Interval)
+        {
+            return false;
+        }
+
+        // Check also sends the probe. Other attempts use its result, so it runs even if this one must keep waiting.
+        var isNodeSilent = _monitor.Check(_endpoint);
+        var isOverdue = Time.GetElapsedTime(lastProgressAt) >= toleratedPause;
+        return isNodeSilent && isOverdue && _limits.AbandonsSilentNode;
     }
 
     private void End()

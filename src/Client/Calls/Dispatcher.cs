@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
@@ -9,6 +8,10 @@ namespace RaftCluster.Client;
 /// <see cref="RetryPolicy"/> forbids a retry, or the timeout expires. Once an attempt may have been applied, a later
 /// failure is reported as an unknown outcome, unless its response settles the question.
 /// </summary>
+/// <remarks>
+/// Besides the loop, it keeps what responses tell the client for later calls: the session token and the leader.
+/// <see cref="EndpointSelector"/> chooses the node of each attempt, and <see cref="AttemptSender"/> sends it.
+/// </remarks>
 internal sealed class Dispatcher(
     RaftClusterOptions options,
     Transport transport,
@@ -16,9 +19,10 @@ internal sealed class Dispatcher(
     SessionTracker session
 )
 {
-    // The longest that one attempt asks a node to wait for a leader, a commit or fresh data (Raft-Wait).
-    private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
+    // A call with several nodes to try gives each attempt at least this long, if it has that much left.
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
+
+    // The part of a long timeout that one attempt leaves for the other nodes.
     private static readonly TimeSpan _reserveForOtherNodes = TimeSpan.FromSeconds(10);
 
     /// <summary>
@@ -27,16 +31,11 @@ internal sealed class Dispatcher(
     /// </summary>
     private static readonly TimeSpan _maxUnwatchedWait = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// A body above this size is sent with <c>Expect: 100-continue</c>, so that "too large" arrives as a response
-    /// instead of a broken connection.
-    /// </summary>
-    private const int ExpectContinueThreshold = 256 * 1024;
-
     private readonly ClientTelemetry _telemetry = new(options);
 
     private readonly EndpointSelector _selector = new(options.Endpoints, options.FollowLeader, monitor);
 
+    private readonly AttemptSender _sender = new(options, transport, monitor);
     private WriteBatcher? _batcher;
 
     internal Dispatcher(RaftClusterOptions options, Transport transport, SessionTracker session)
@@ -68,7 +67,7 @@ internal sealed class Dispatcher(
         using var trace = CallTrace.Start(call, _telemetry);
         try
         {
-            var response = await SendAsync(call, trace, cancellation);
+            var response = await SendWithRetriesAsync(call, trace, cancellation);
             trace.Responded(response);
             return response;
         }
@@ -79,15 +78,23 @@ internal sealed class Dispatcher(
         }
     }
 
-    private async Task<Attempt.Responded> SendAsync(Call call, CallTrace trace, CancellationToken cancellation)
+    private async Task<Attempt.Responded> SendWithRetriesAsync(
+        Call call,
+        CallTrace trace,
+        CancellationToken cancellation
+    )
     {
         var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var started = options.Time.GetTimestamp();
         var failures = new Failures();
         var pauses = 0;
+
+        // Only some writes can be items of a batch, and a call that blocks its thread is always sent on its own.
         var isUnbatched = call.BatchItem is null || BlockingCalls.IsEnabled;
         // A transfer that makes progress may continue past the default timeout, but normally not past an explicit one.
         var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
+
+        // An earlier response has named a leader whose address is unknown. One call looks it up for all.
         if (call.PrefersLeader && _selector.TakeUnresolvedLeader())
         {
             await FindLeaderAsync(timeout, cancellation);
@@ -102,43 +109,20 @@ internal sealed class Dispatcher(
             {
                 // A backoff delay may overshoot. On a busy machine the timeout may even expire before the first
                 // attempt.
-                if (attempts == 1)
-                {
-                    failures.Record(
-                        endpoint,
-                        new Attempt.NotSent("no time was left to try it", new TimeoutException()),
-                        mayBeApplied: false
-                    );
-                }
-
-                throw failures.AsException();
+                throw attempts == 1 ? TimedOutUntried(failures, endpoint) : failures.AsException();
             }
 
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
-            var limits = LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
+            var limits = AttemptSender.LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
             // The batcher returns null if it has applied nothing, and the write must be sent on its own.
             var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
             isUnbatched |= batched is null && !failures.MayBeApplied;
-            Attempt attempt;
-            if (batched is not null)
-            {
-                attempt = batched;
-            }
-            else if (isUnbatched)
-            {
-                attempt = await TryAsync(call, endpoint, limits, cancellation);
-            }
-            else
-            {
-                // An earlier batch may have applied the write, so it must stay batched. Retry it as a batch item.
-                attempt = new Attempt.NotSent(
-                    "it rejected the batch that contained this request",
-                    new InvalidOperationException("the key may be of a batch's item")
-                );
-            }
+            var attempt =
+                batched
+                ?? (isUnbatched ? await _sender.SendAsync(call, endpoint, limits, cancellation) : MustStayBatched());
 
             trace.Attempted(endpoint, attempt);
             // 2. If the cluster was restored and has rejected the session token, retry once with its new token.
@@ -149,27 +133,10 @@ internal sealed class Dispatcher(
             }
 
             // 3. Return or throw, unless the attempt should be retried.
-            switch (RetryPolicy.Decide(call.Kind, attempt))
+            var verdict = RetryPolicy.Decide(call.Kind, attempt);
+            if (verdict is not Verdict.Retry)
             {
-                // An earlier attempt is known to be applied, so that outcome overrides any later failure.
-                case not Verdict.Retry
-                    when failures.Applied is { } applied
-                        && attempt is not Attempt.Responded { Status: < HttpStatusCode.MultipleChoices }:
-                    throw applied;
-                case Verdict.Done when IsOutcomeKnown(attempt):
-                    return Accept(call, (Attempt.Responded)attempt with { Attempts = attempts }, endpoint);
-                case Verdict.Fail when IsOutcomeKnown(attempt):
-                    throw Failed(call, (Attempt.Responded)attempt, endpoint);
-                // The response is final for this attempt, but does not tell what became of an earlier one.
-                case Verdict.Done or Verdict.Fail:
-                    throw new OutcomeUnknownException(
-                        $"An earlier attempt may have been applied, and now the write is rejected: "
-                            + $"{((Attempt.Responded)attempt).Failure}",
-                        endpoint,
-                        Failed(call, (Attempt.Responded)attempt, endpoint)
-                    );
-                case Verdict.Unknown:
-                    throw Unknown(attempt, endpoint);
+                return Conclude(call, attempt, verdict, endpoint, failures, attempts);
             }
 
             // 4. Record the failure, switch to another node, and back off.
@@ -178,7 +145,8 @@ internal sealed class Dispatcher(
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
             if (attempt is Attempt.Lost { HasOldToken: true })
             {
-                // No pause, because a node keeps a waiter's position for only a second after its request has ended.
+                // The client itself has ended a wait for a lock, to send it with a renewed access token. There is no
+                // pause, because a node keeps a waiter's position for only a second after its request has ended.
                 continue;
             }
 
@@ -206,10 +174,66 @@ internal sealed class Dispatcher(
                 await BlockingCalls.DelayAsync(pause, options.Time, cancellation);
             }
         }
-
-        bool IsOutcomeKnown(Attempt attempt) =>
-            !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Responded)attempt);
     }
+
+    /// <summary>
+    /// Ends a call after its last attempt: returns the response, or throws. <paramref name="failures"/> has the earlier
+    /// attempts, which may have applied the write whatever the last one says.
+    /// </summary>
+    private Attempt.Responded Conclude(
+        Call call,
+        Attempt attempt,
+        Verdict verdict,
+        Uri endpoint,
+        Failures failures,
+        int attempts
+    )
+    {
+        // A node has reported an earlier attempt as applied, and that outcome overrides any later failure.
+        var hasSucceeded = attempt is Attempt.Responded { Status: < HttpStatusCode.MultipleChoices };
+        if (failures.Applied is { } applied && !hasSucceeded)
+        {
+            throw applied;
+        }
+
+        if (verdict is Verdict.Unknown)
+        {
+            throw Unknown(attempt, endpoint);
+        }
+
+        // The verdict is Done or Fail, so there is a response. But it may not tell what became of an earlier attempt.
+        var response = (Attempt.Responded)attempt;
+        if (failures.MayBeApplied && !RetryPolicy.Settles(call, response))
+        {
+            throw new OutcomeUnknownException(
+                $"An earlier attempt may have been applied, and now the write is rejected: {response.Failure}",
+                endpoint,
+                Failed(call, response, endpoint)
+            );
+        }
+
+        return verdict is Verdict.Done
+            ? Accept(call, response with { Attempts = attempts }, endpoint)
+            : throw Failed(call, response, endpoint);
+    }
+
+    /// <summary>The exception for a call whose timeout expired before its first attempt.</summary>
+    private static RaftClusterException TimedOutUntried(Failures failures, Uri endpoint)
+    {
+        var notSent = new Attempt.NotSent("no time was left to try it", new TimeoutException());
+        failures.Record(endpoint, notSent, mayBeApplied: false);
+        return failures.AsException();
+    }
+
+    /// <summary>
+    /// The result for a write whose batch was rejected, although an earlier batch may have applied it. It must not be
+    /// sent on its own, so it counts as not sent, and the next attempt is a batch again.
+    /// </summary>
+    private static Attempt.NotSent MustStayBatched() =>
+        new(
+            "it rejected the batch that contained this request",
+            new InvalidOperationException("the key may be of a batch's item")
+        );
 
     /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
     /// <returns>Whether the client now has another token than the one that was sent.</returns>
@@ -229,7 +253,7 @@ internal sealed class Dispatcher(
     {
         var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var limits = new AttemptLimits(timeout, timeout, AbandonsSilentNode: false);
-        var attempt = await TryAsync(call, endpoint, limits, cancellation);
+        var attempt = await _sender.SendAsync(call, endpoint, limits, cancellation);
         if (attempt is Attempt.Responded response)
         {
             Learn(call, response);
@@ -248,7 +272,12 @@ internal sealed class Dispatcher(
     private async Task FindLeaderAsync(TimeSpan timeout, CancellationToken cancellation)
     {
         var limit = timeout / 2 < _minAttemptTime ? timeout / 2 : _minAttemptTime;
-        var attempt = await TryAsync(ClusterCall.View, _selector.Choose(prefersLeader: false), limit, cancellation);
+        var attempt = await _sender.SendAsync(
+            ClusterCall.View,
+            _selector.Choose(prefersLeader: false),
+            limit,
+            cancellation
+        );
         // If this fails, the call goes to any node, which forwards it at the cost of one hop.
         if (
             attempt is Attempt.Responded { Status: HttpStatusCode.OK } response
@@ -265,126 +294,32 @@ internal sealed class Dispatcher(
     }
 
     private WriteBatcher GetBatcher() =>
-        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options.Time, TryAsync));
-
-    /// <summary>
-    /// Abandoning a write that can't be retried would make its outcome unknown, so such a write keeps waiting for a
-    /// silent node.
-    /// </summary>
-    private static AttemptLimits LimitsOf(Call call, TimeSpan idle, TimeSpan total) =>
-        new(idle, total, AbandonsSilentNode: call.Kind is not CallKind.Write);
-
-    private Task<Attempt> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation) =>
-        TryAsync(call, endpoint, LimitsOf(call, limit, limit), cancellation);
-
-    private async Task<Attempt> TryAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
-    {
-        // A call with TargetWithin waits at the node, as for a lock, and is resent when its token is renewed.
-        var tokenWatch = call.TargetWithin is null ? null : transport.WatchToken();
-        using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation, tokenWatch);
-        var body = call.Body is { } bytes ? new TrackedContent(bytes, timer) : null;
-        try
-        {
-            using var request = Request(call, endpoint, body, limits);
-            using var response = await transport.SendAsync(request, endpoint, timer);
-            var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
-            return parsed with { SentAt = timer.StartedAt };
-        }
-        catch (OperationCanceledException stopped)
-        {
-            cancellation.ThrowIfCancellationRequested();
-            if (timer.HasOldToken)
-            {
-                return new Attempt.Lost(timer.Reason, stopped) { HasOldToken = true };
-            }
-
-            // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
-            // sent.
-            return body is { HasStarted: false } && !options.Http2
-                ? new Attempt.NotSent("no connection in time" + ProxyHint(endpoint), stopped)
-                : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
-        }
-        catch (HttpRequestException failed) when (NeverSent(failed.HttpRequestError))
-        {
-            return new Attempt.NotSent(Reason(failed) + ProxyHint(endpoint), failed);
-        }
-        catch (SocketException failed)
-        {
-            // An unwrapped SocketException means that connecting failed, before anything was sent.
-            return new Attempt.NotSent(failed.Message + ProxyHint(endpoint), failed);
-        }
-        catch (Exception broken) when (broken is HttpRequestException or IOException)
-        {
-            return new Attempt.Lost($"the connection broke: {Reason(broken)}", broken);
-        }
-    }
-
-    private HttpRequestMessage Request(Call call, Uri endpoint, TrackedContent? body, AttemptLimits limits)
-    {
-        var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
-        var request = Requests.Message(options, call.Method, endpoint, target);
-        request.Content = body;
-        foreach (var (name, value) in call.Headers)
-        {
-            request.Headers.Put(name, value);
-        }
-
-        if (call.SendsWaitHeader)
-        {
-            // The node times out before the client does, so that its reason arrives.
-            var wait = limits.Idle * 0.8 < _maxWait ? limits.Idle * 0.8 : _maxWait;
-            request.Headers.Put("Raft-Wait", WireNames.Of(wait));
-        }
-
-        if (call.IdempotencyKey is { } key)
-        {
-            request.Headers.Put("Idempotency-Key", key);
-        }
-
-        if (Requests.RepeatOf(call, options.Time) is { } repeat)
-        {
-            request.Headers.Put("Idempotency-Repeat", repeat);
-        }
-
-        if (call.Session is { } token)
-        {
-            request.Headers.Put("Raft-Session", token);
-        }
-
-        if (call.ContentType is { } type)
-        {
-            body!.Headers.Put("Content-Type", type);
-        }
-
-        if (call.Body is { Length: > ExpectContinueThreshold })
-        {
-            request.Headers.ExpectContinue = true;
-        }
-
-        CallTrace.Propagate(request);
-        return request;
-    }
+        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options.Time, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)
     {
-        // A call that waits at its only endpoint is resent periodically, but not in the last two periods. It subtracts
-        // the time already waited from its next request, which must still have time for a response.
-        if (call.TargetWithin is not null && remaining > _maxUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
+        // A call that waits at its only endpoint, as for a lock, is resent periodically. That stops two periods before
+        // its timeout, so that the last request still has time for a response.
+        var waitsAtNode = call.TargetWithin is not null;
+        if (waitsAtNode && remaining > _maxUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
         {
             return _maxUnwatchedWait;
         }
 
-        // Stay with this node if leaving early would make a write's outcome unknown, if the call is meant to wait there
-        // (it specifies its own wait), or if there is no other node.
-        if (call.Kind is CallKind.Write || !call.SendsWaitHeader || _selector.Endpoints.Length == 1)
+        // Stay with this node if leaving early would make a write's outcome unknown, if the call is meant to wait
+        // there, or if there is no other node.
+        var cannotBeRetried = call.Kind is CallKind.Write;
+        var hasOwnWait = !call.SendsWaitHeader;
+        if (cannotBeRetried || hasOwnWait || _selector.Endpoints.Length == 1)
         {
             return remaining;
         }
 
         // Buffers hide the first seconds of a long upload, and a retry on another node would have to cross the same
         // link.
-        if (call.Body is { Length: > TrackedContent.PartLength * 4 } && timeout != Timeouts.Endless)
+        var isLongUpload = call.Body is { Length: > TrackedContent.PartLength * 4 };
+        if (isLongUpload && timeout != Timeouts.Endless)
         {
             return remaining;
         }
@@ -477,18 +412,4 @@ internal sealed class Dispatcher(
             ),
             _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
         };
-
-    private string ProxyHint(Uri endpoint) => options.Handler is null ? OutsideProxy.ErrorHint(endpoint) : "";
-
-    private static bool NeverSent(HttpRequestError error) =>
-        error
-            is HttpRequestError.ConnectionError
-                or HttpRequestError.NameResolutionError
-                or HttpRequestError.SecureConnectionError
-                or HttpRequestError.ProxyTunnelError;
-
-    /// <summary>
-    /// The innermost message: "Connection refused" rather than "An error occurred while sending the request".
-    /// </summary>
-    private static string Reason(Exception failed) => failed.GetBaseException().Message;
 }

@@ -55,6 +55,10 @@ internal sealed class Failures
             _ => null,
         };
 
+    /// <summary>
+    /// The exception for a call that had no effect. If a node's last response was about the request, and not about the
+    /// cluster's state, the exception is that rejection.
+    /// </summary>
     private RaftClusterException Unavailable()
     {
         // A node's response is more informative than the silence of the others.

@@ -85,27 +85,13 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             return true;
         }
 
-        if (SuspectedAt(node) is { } suspectedAt && !IsRecent(suspectedAt))
+        if (SuspectIfInactive(node) is { } suspectedAt && !IsRecent(suspectedAt))
         {
-            // The node has been suspect for a full interval. Only a witness that responds after that time counts.
-            var overdueAt = suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency);
-            // A slow witness hints at a slow network, so the suspect gets three times as long as the witness took.
-            if (HasWitness(node, overdueAt, probe => _time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3))
-            {
-                lock (_gate)
-                {
-                    // Bytes may have arrived meanwhile and cleared the suspicion.
-                    node.IsSilent = node.IsSuspect;
-                }
-            }
+            // The node has been suspect for a full interval.
+            MarkSilentIfWitnessed(node, suspectedAt);
         }
-        else if (
-            node.Responded is { HasLeader: false } lastProbe
-            && IsRecent(lastProbe.SentAt)
-            && HasWitness(node, lastProbe.SentAt, static probe => probe.HasLeader)
-        )
+        else if (IsAloneWithoutLeader(node))
         {
-            // The node responds but has no leader, while another node has one.
             node.IsCutOff = true;
         }
 
@@ -117,8 +103,33 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         return node.IsUnusable;
     }
 
-    /// <summary>When the node was first found inactive for an interval; null while it is active.</summary>
-    private long? SuspectedAt(Node node)
+    /// <summary>Marks a suspect node as silent if another node has responded since its time was up.</summary>
+    private void MarkSilentIfWitnessed(Node node, long suspectedAt)
+    {
+        var overdueAt = suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency);
+
+        // A slow witness hints at a slow network, so the suspect gets three times as long as the witness took.
+        if (HasWitness(node, overdueAt, probe => _time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3))
+        {
+            lock (_gate)
+            {
+                // Bytes may have arrived meanwhile and cleared the suspicion.
+                node.IsSilent = node.IsSuspect;
+            }
+        }
+    }
+
+    /// <summary>Whether the node has just reported that it has no leader, while another node has one.</summary>
+    private bool IsAloneWithoutLeader(Node node) =>
+        node.Responded is { HasLeader: false } lastProbe
+        && IsRecent(lastProbe.SentAt)
+        && HasWitness(node, lastProbe.SentAt, static probe => probe.HasLeader);
+
+    /// <summary>
+    /// Makes a node suspect if nothing has come from it for an interval. Returns when it became suspect; null if it is
+    /// not.
+    /// </summary>
+    private long? SuspectIfInactive(Node node)
     {
         lock (_gate)
         {

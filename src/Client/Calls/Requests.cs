@@ -4,7 +4,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies.</summary>
+/// <summary>
+/// Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies. All parts of the
+/// client's public API use it, and pass the call to <see cref="Dispatcher"/>, which sends and retries it.
+/// </summary>
 internal sealed class Requests(RaftClusterOptions options, SessionTracker session)
 {
     // Keeps Uri from normalizing the path, which would change keys such as "a/../b".
@@ -23,18 +26,15 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         // A table's own default is requested by sending no header. It is treated as linearizable here.
         var consistency =
             read.Consistency ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
+
+        // Linearizable is the node's default, so it is sent only if this read asks for it. The header would override
+        // the read quorum of a table without a leader.
+        var isNodeDefault = read.Consistency is null && consistency is Consistency.Linearizable;
         return new Call(HttpMethod.Get, target)
         {
             Name = name,
             Headers = NonNullHeaders(
-                // Linearizable is the node's default. Sending it explicitly would override the r of a table without a
-                // leader.
-                (
-                    "Raft-Consistency",
-                    read.Consistency is null && consistency is Consistency.Linearizable
-                        ? null
-                        : WireNames.Of(consistency)
-                ),
+                ("Raft-Consistency", isNodeDefault ? null : WireNames.Of(consistency)),
                 ("Raft-Max-Staleness", read.MaxStaleness is { } max ? WireNames.Of(max) : null),
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", BooleanText(read.Sloppy))
@@ -52,42 +52,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// <summary>Builds a write. The name is that of the operation in traces, such as <c>kv.put</c>.</summary>
     internal Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body, WriteOptions write)
     {
-        var headers = new List<(string, string)>(2);
-        if (write.When is { Header: { } condition, Value: { } value })
-        {
-            headers.Add((condition, value));
-        }
+        var headers = WriteHeaders(name, write);
+        var grantSession = GrantSessionOf(write);
 
-        if (name == "table.define")
-        {
-            // A node of release 0.3.0 takes a definition without sites as a request to stop sharing the table, if it
-            // has no User-Agent, because the client of 0.2.0 meant it so. This header prevents that.
-            headers.Add(("User-Agent", "RaftCluster.Client"));
-        }
-
-        if (write.Durability is not Durability.Quorum)
-        {
-            headers.Add(("Raft-Durability", WireNames.Of(write.Durability)));
-        }
-
-        // The session token of a fence's grant. It is sent along, so that a restored cluster, which reuses fence
-        // numbers, rejects the write.
-        string? grantSession = null;
-        foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
-        {
-            headers.Add(("Raft-Fence", Header(fence)));
-            // Use only this client's grants, which have its session tracker. Another client's may come from another
-            // site, the row's home, whose session tokens this cluster would reject.
-            grantSession ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
-        }
-
-        headers.AddRange(
-            NonNullHeaders(
-                ("Raft-W", write.W?.ToString()),
-                ("Raft-Sloppy", BooleanText(write.Sloppy)),
-                ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))
-            )
-        );
+        // RepeatsAfter is set if an earlier call, that long ago, may have made this same write. This call is then a
+        // retry from its first attempt on, and is dated back to that call.
+        var repeatsOtherCall = write.RepeatsAfter is not null;
         return new Call(method, target)
         {
             Name = name,
@@ -100,17 +70,70 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             AdvancesSession = true,
             Timeout = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
-            // RepeatsAfter is set if an earlier call, that long ago, may have made this same write. The first attempt
-            // is then dated back to that call.
-            IsRepeat = write.RepeatsAfter is null ? FirstAttemptFlag(method, target, write) : true,
-            RepeatsOtherCall = write.RepeatsAfter is not null,
-            FirstTriedAt =
-                options.Time.GetTimestamp()
-                - (long)(
-                    Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue) * options.Time.TimestampFrequency
-                ),
+            IsRepeat = repeatsOtherCall ? true : FirstAttemptFlag(method, target, write),
+            RepeatsOtherCall = repeatsOtherCall,
+            FirstTriedAt = TimestampAgo(write.RepeatsAfter ?? TimeSpan.Zero),
         };
     }
+
+    /// <summary>The headers for a write's precondition, durability, fences, quorum and context.</summary>
+    private static List<(string, string)> WriteHeaders(string name, WriteOptions write)
+    {
+        var headers = new List<(string, string)>(2);
+        if (write.When is { Header: { } condition, Value: { } value })
+        {
+            headers.Add((condition, value));
+        }
+
+        if (name == "table.define")
+        {
+            // This is for nodes of release 0.3.0. They take a request without User-Agent to be from the client of
+            // 0.2.0, which omitted a definition's sites in order to stop sharing the table.
+            headers.Add(("User-Agent", "RaftCluster.Client"));
+        }
+
+        if (write.Durability is not Durability.Quorum)
+        {
+            headers.Add(("Raft-Durability", WireNames.Of(write.Durability)));
+        }
+
+        foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
+        {
+            headers.Add(("Raft-Fence", Header(fence)));
+        }
+
+        headers.AddRange(
+            NonNullHeaders(
+                ("Raft-W", write.W?.ToString()),
+                ("Raft-Sloppy", BooleanText(write.Sloppy)),
+                ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))
+            )
+        );
+        return headers;
+    }
+
+    /// <summary>
+    /// The session token with which one of a write's fences was granted; null for none. The write carries it, so that a
+    /// restored cluster, which reuses fence numbers, rejects the write.
+    /// </summary>
+    private string? GrantSessionOf(WriteOptions write)
+    {
+        foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
+        {
+            // Only grants to this client count, which a grant identifies by the client's session tracker. Another
+            // client may have its lock from another site, whose session tokens this cluster would reject.
+            if (fence.Grant is { Session: { } token } grant && grant.Client == session)
+            {
+                return token;
+            }
+        }
+
+        return null;
+    }
+
+    private long TimestampAgo(TimeSpan age) =>
+        options.Time.GetTimestamp()
+        - (long)(Math.Clamp(age.TotalSeconds, 0, int.MaxValue) * options.Time.TimestampFrequency);
 
     /// <summary>
     /// The value of <c>Idempotency-Repeat</c>; null for no header. A table without a leader stores no idempotency keys,
@@ -129,15 +152,18 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         };
 
     /// <summary>
-    /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader: a patch,
-    /// a transaction, or a write with a context (<c>Resolve</c>). Only such a write could count twice if it were a
-    /// retry. Returns null, for no header, for other writes, and if another call may have used the caller's idempotency
-    /// key.
+    /// Whether a new call tells the node that it is no retry: false if it does, and null for no header. That matters
+    /// only for a write that could add to a sum twice in a table without a leader: a patch, a transaction, or a write
+    /// with a context (<c>Resolve</c>).
     /// </summary>
-    private static bool? FirstAttemptFlag(HttpMethod method, string target, WriteOptions write) =>
-        !write.Idempotency.MayBeUsed && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null)
-            ? false
-            : null;
+    private static bool? FirstAttemptFlag(HttpMethod method, string target, WriteOptions write)
+    {
+        var mayAddToSum = method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null;
+
+        // If the caller has supplied the idempotency key, an earlier call may have used it.
+        var isCertainlyFirst = !write.Idempotency.MayBeUsed;
+        return mayAddToSum && isCertainlyFirst ? false : null;
+    }
 
     /// <summary>
     /// Creates a fence that is bound to the history in which it was granted, because a restore reuses fence numbers.
@@ -145,20 +171,13 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };
 
-    private static string? BooleanText(bool? isOn)
-    {
-        if (isOn is null)
+    private static string? BooleanText(bool? isOn) =>
+        isOn switch
         {
-            return null;
-        }
-
-        if (isOn.Value)
-        {
-            return "true";
-        }
-
-        return "false";
-    }
+            true => "true",
+            false => "false",
+            null => null,
+        };
 
     private static (string, string)[] NonNullHeaders(params ReadOnlySpan<(string Name, string? Value)> headers)
     {
@@ -232,6 +251,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         }
     }
 
+    /// <summary>The exception for a response that lacks something which every node's response has.</summary>
     internal static RaftClusterException Malformed(
         string missing,
         Outcome outcome = Outcome.Unspecified,

@@ -90,36 +90,45 @@ internal static class RetryPolicy
         };
 
     /// <summary>
-    /// Whether the response to a retry also settles the outcome of earlier attempts. It does if the node consulted the
-    /// idempotency key, or reports "applied". A rejection of the request itself does not, because the node checked only
-    /// the request or its table. Neither does a rejection by a table without a leader, which stores no keys: the retry
-    /// may be conflicting with its own first attempt.
+    /// Whether the response to a retry also settles the outcome of earlier attempts. It does if the node has looked up
+    /// the idempotency key, because it would then have returned the stored response of an attempt that was applied.
     /// </summary>
-    internal static bool Settles(Call call, Attempt.Responded response) =>
-        response.Headers.Replayed
-        || response.Problem?.Outcome is Outcome.Applied
-        || response.Status switch
+    /// <remarks>
+    /// Two kinds of rejection settle nothing. A node rejects a malformed request, or one for a missing table, before it
+    /// looks at the key. And a table without a leader stores no keys, so a retry may conflict with its first attempt.
+    /// </remarks>
+    internal static bool Settles(Call call, Attempt.Responded response)
+    {
+        var problem = response.Problem;
+        if (response.Headers.Replayed || problem?.Outcome is Outcome.Applied)
         {
-            _ when response.Problem?.Outcome is Outcome.Unknown => false,
+            return true;
+        }
+
+        if (problem?.Outcome is Outcome.Unknown)
+        {
+            return false;
+        }
+
+        return response.Status switch
+        {
             // The first attempt itself may have made the context (Raft-Resolve) stale.
-            HttpStatusCode.PreconditionFailed => response.Problem?.Field is not "Raft-Resolve",
+            HttpStatusCode.PreconditionFailed => problem?.Field is not "Raft-Resolve",
+
             // The state machine returns these codes only after it has checked the key.
-            HttpStatusCode.Conflict => response.Problem?.Code
-                is "conflict"
-                    or "lease-full"
-                    or HeldCode
-                    or "out-of-step",
-            HttpStatusCode.NotFound => response.Problem?.Code switch
-            {
-                "absent" or "lease-absent" => true,
-                // The table may be gone since the first attempt, unless it is what this write removes.
-                "table-absent" => call.Method == HttpMethod.Delete
-                    && !call.Target.Contains("/rows", StringComparison.Ordinal),
-                _ => false,
-            },
+            HttpStatusCode.Conflict => problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
+            HttpStatusCode.NotFound when problem?.Code is "absent" or "lease-absent" => true,
+
+            // Another client may have dropped the table after the first attempt, unless this call is that drop.
+            HttpStatusCode.NotFound when problem?.Code is "table-absent" => IsTableDrop(call),
             var status => (int)status is >= 200 and < 300,
         };
+    }
 
+    private static bool IsTableDrop(Call call) =>
+        call.Method == HttpMethod.Delete && !call.Target.Contains("/rows", StringComparison.Ordinal);
+
+    /// <summary>Whether the caller gets the response as a result, and not as an exception.</summary>
     private static bool IsResult(Attempt.Responded response) =>
         (int)response.Status is >= 200 and < 300
         || response.Status is HttpStatusCode.NotModified

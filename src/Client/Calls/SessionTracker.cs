@@ -6,6 +6,11 @@ namespace RaftCluster.Client;
 /// Tracks the client's newest session token. Responses to concurrent calls arrive in any order, so the revision that
 /// accompanies each token decides whether it replaces the current one.
 /// </summary>
+/// <remarks>
+/// A token says how much the client has seen, so that a session read is served only by a node that has at least that.
+/// It is valid in one history of one cluster. A restore starts another history, whose revisions can't be compared with
+/// the old ones. A token's first characters name its history.
+/// </remarks>
 internal sealed class SessionTracker
 {
     /// <summary>
@@ -59,23 +64,22 @@ internal sealed class SessionTracker
         while (true)
         {
             var current = _current;
-            var shouldReplace = current switch
+            if (current is not null && (current.Token == token || !Supersedes(current)))
             {
-                null => true,
-                // Revisions of different histories can't be compared, so the token of another history always wins.
-                { Revision: { } known } => revision >= known || IsOtherHistory(token, current.Token, length),
-                // The current token has no revision to compare with.
-                _ => advances,
-            };
-            if (
-                !shouldReplace
-                || current?.Token == token
-                || Interlocked.CompareExchange(ref _current, new TokenState(token, revision), current) == current
-            )
+                return;
+            }
+
+            if (Interlocked.CompareExchange(ref _current, new TokenState(token, revision), current) == current)
             {
                 return;
             }
         }
+
+        // The token of another history always wins. A token that was set by the caller has no revision to compare with.
+        bool Supersedes(TokenState held) =>
+            held.Revision is { } heldRevision
+                ? revision >= heldRevision || IsOtherHistory(token, held.Token, length)
+                : advances;
     }
 
     /// <summary>

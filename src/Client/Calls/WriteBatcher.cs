@@ -2,10 +2,8 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
-using System.Runtime.InteropServices;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using System.Text.Unicode;
 
 namespace RaftCluster.Client;
 
@@ -21,6 +19,11 @@ internal sealed record BatchedWrite(string Operation, string Key, ReadOnlyMemory
 /// node batches its proposals in the same way, so this adds little latency and saves requests. Each write gets its own
 /// response, as if it had been sent alone, and is retried individually.
 /// </summary>
+/// <remarks>
+/// <see cref="Dispatcher"/> calls <see cref="TryAsync"/> for each attempt of such a write, which queues it and waits.
+/// There is no background loop. The queue is flushed when a write arrives, when a batch ends, and by a timer if the
+/// last batch is slow. The first write to an idle node is therefore sent at once, in a batch of one.
+/// </remarks>
 /// <param name="time">The clock.</param>
 /// <param name="send">
 /// Sends one request to a node, within a time limit. Its result is the response, or <c>NotSent</c>, or <c>Lost</c> if
@@ -127,11 +130,14 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     {
         lock (queue)
         {
+            if (queue.InFlight == MaxInFlight)
+            {
+                return null;
+            }
+
             // While a batch is in flight, let the next one fill up, unless it is full or has waited long enough.
-            if (
-                queue.InFlight == MaxInFlight
-                || (queue.InFlight > 0 && queue.Queue.Count < MaxItems && !IsLate(queue, endpoint))
-            )
+            var mayFillUp = queue.InFlight > 0 && queue.Queue.Count < MaxItems;
+            if (mayFillUp && !IsDueOrScheduleCheck(queue, endpoint))
             {
                 return null;
             }
@@ -163,7 +169,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     /// Whether the last request has been in flight so long that the next should be sent in parallel. If not, schedules
     /// another check. Called under the queue's lock.
     /// </summary>
-    private bool IsLate(NodeQueue queue, Uri endpoint)
+    private bool IsDueOrScheduleCheck(NodeQueue queue, Uri endpoint)
     {
         var left = MaxBatchDelay - time.GetElapsedTime(queue.SentAt);
         if (left <= TimeSpan.Zero)
@@ -269,7 +275,10 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             using var body = JsonDocument.Parse(response.Body);
             responses =
             [
-                .. body.RootElement.GetProperty("items").EnumerateArray().Select(item => ItemResponse(response, item)),
+                .. body
+                    .RootElement.GetProperty("items")
+                    .EnumerateArray()
+                    .Select(item => BatchItems.ResponseOf(response, item)),
             ];
         }
         catch (Exception failure)
@@ -293,34 +302,6 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
     }
 
-    /// <summary>Builds the response that the node would have returned for the item if it had been sent alone.</summary>
-    private static Attempt.Responded ItemResponse(Attempt.Responded response, JsonElement item)
-    {
-        var status = (HttpStatusCode)item.GetProperty("status").GetInt32();
-        var problem = item.TryGetProperty("problem", out var problemJson)
-            ? problemJson.Deserialize(ClientJson.Default.Problem)
-            : null;
-        // A batch reports the delete of a missing row as a success. Sent alone, it would get 404.
-        if (item.TryGetProperty("deleted", out var deleted) && deleted.ValueKind == JsonValueKind.False)
-        {
-            status = HttpStatusCode.NotFound;
-            problem = new Problem
-            {
-                Status = (int)status,
-                Code = "absent",
-                Outcome = Outcome.NotApplied,
-            };
-        }
-
-        return response with
-        {
-            Status = status,
-            Headers = response.Headers with { Replayed = item.TryGetProperty("replayed", out _) },
-            Body = JsonMarshal.GetRawUtf8Value(item).ToArray(),
-            Problem = problem,
-        };
-    }
-
     private static byte[] Compose(List<PendingWrite> batch)
     {
         var text = new ArrayBufferWriter<byte>(batch.Count * ItemOverheadBytes);
@@ -330,7 +311,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             json.WriteStartArray("items");
             foreach (var waiting in batch)
             {
-                Write(json, waiting.Call);
+                BatchItems.Write(json, waiting.Call);
             }
 
             json.WriteEndArray();
@@ -338,41 +319,6 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
 
         return text.WrittenSpan.ToArray();
-    }
-
-    /// <summary>
-    /// Serializes an item. The output must be identical on every retry, because an idempotency key is bound to the
-    /// request's text.
-    /// </summary>
-    private static void Write(Utf8JsonWriter json, Call call)
-    {
-        var item = call.BatchItem!;
-        json.WriteStartObject();
-        json.WriteString("op", item.Operation);
-        KeyText.Write(json, item.Key);
-        if (item.Operation == "put")
-        {
-            if (Utf8.IsValid(item.Value.Span))
-            {
-                json.WriteString("value", item.Value.Span);
-            }
-            else
-            {
-                json.WriteBase64String("value64", item.Value.Span);
-            }
-        }
-
-        if (item.ContentType is not null)
-        {
-            json.WriteString("contentType", item.ContentType);
-        }
-
-        if (call.IdempotencyKey is not null)
-        {
-            json.WriteString("idempotencyKey", call.IdempotencyKey);
-        }
-
-        json.WriteEndObject();
     }
 
     /// <summary>The queue and state for one node. Lock the object itself to access it.</summary>

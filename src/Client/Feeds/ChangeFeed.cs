@@ -60,9 +60,11 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     /// <param name="cancellationToken">Stops the enumeration.</param>
     public virtual async IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
+        // A feed has two phases. If the query asks for one, a snapshot of all rows comes first, and Next is null until
+        // it is complete. Then the transactions follow, and Next is the revision at which to reconnect.
         var outage = new FeedOutage(_dispatcher, _query.Patience);
         // Whether the feed is bound to its history: a node has served it, or it has already switched once.
-        var hasStarted = false;
+        var isBoundToHistory = false;
         // The position of the snapshot's last delivered row, after which the next connection continues.
         string? resume = null;
         // Each iteration connects to one node, and reads its feed until the node closes it or the connection fails.
@@ -81,6 +83,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             );
             if (resume is not null && RejectsResume(failed))
             {
+                // Request the snapshot again from its start.
                 resume = null;
                 continue;
             }
@@ -91,13 +94,16 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 {
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
-                    hasStarted = true;
+                    isBoundToHistory = true;
+
+                    // The first rows of this connection begin the snapshot, unless it resumes one.
                     var isFirst = resume is null;
                     while (true)
                     {
                         (var line, failed) = await feed.NextAsync(cancellationToken);
                         if (line is null)
                         {
+                            // The connection has failed, and "failed" says how.
                             break;
                         }
 
@@ -113,28 +119,25 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                         }
                         else if (HandleControlLine(line, endpoint))
                         {
+                            // The node has closed the feed in an orderly way, so reconnect without a pause.
                             failed = null;
                             break;
                         }
-                        else if (
-                            _query.WithProgress
-                            && line is FeedLine.Progress { Revision: var reached }
-                            // Not the progress of a node that is behind the cursor.
-                            && reached + 1 == Next
-                        )
+                        else if (ProgressEventOf(line) is { } progress)
                         {
-                            yield return new ChangeEvent(reached, Term: 0, Index: 0, _dispatcher.Time.GetUtcNow(), []);
+                            yield return progress;
                         }
                     }
                 }
             }
 
-            // TryResetSession is true if a restored cluster has rejected the token, and the client has a new one.
-            if (_dispatcher.TryResetSession(_history, failed) && Next is null && !hasStarted)
+            // A restored cluster rejects the token of the old history, and the client then adopts the new one. The
+            // feed may switch too, but only if it has neither requested nor delivered anything of the old history.
+            var hasNewHistory = _dispatcher.TryResetSession(_history, failed);
+            if (hasNewHistory && Next is null && !isBoundToHistory)
             {
-                // Nothing from the old history was requested or delivered, so it is safe to switch.
                 _history = _dispatcher.SessionToken;
-                hasStarted = true;
+                isBoundToHistory = true;
             }
             else if (failed is not null)
             {
@@ -142,6 +145,15 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             }
         }
     }
+
+    /// <summary>
+    /// The event for a progress line, if the query asks for those; otherwise null. The progress of a node that is
+    /// behind the cursor is not delivered.
+    /// </summary>
+    private ChangeEvent? ProgressEventOf(FeedLine line) =>
+        _query.WithProgress && line is FeedLine.Progress { Revision: var reached } && reached + 1 == Next
+            ? new ChangeEvent(reached, Term: 0, Index: 0, _dispatcher.Time.GetUtcNow(), [])
+            : null;
 
     /// <summary>The value of <c>resume</c> after an event of the snapshot; null if its last key is too long.</summary>
     private static string? PositionAfter(ChangeEvent rows)

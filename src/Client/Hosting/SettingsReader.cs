@@ -42,69 +42,86 @@ internal static class SettingsReader
     internal static void Read(RaftClusterSettings settings, IConfiguration configuration, string name)
     {
         var errors = new List<string>();
-        var connection = name;
-        if (name == Options.DefaultName)
-        {
-            var section = configuration.GetSection(Section);
-            connection = section[ConnectionName] is { Length: > 0 } specified ? specified : "raft";
-            if (connection != "raft" && configuration.GetConnectionString(connection) is null)
-            {
-                errors.Add($"{Section}:{ConnectionName}: there is no ConnectionStrings:{connection}.");
-            }
-
-            foreach (var setting in section.GetChildren())
-            {
-                if (!setting.Key.Equals(ConnectionName, StringComparison.OrdinalIgnoreCase))
-                {
-                    // A setting has a single value, or a list of children, as "Endpoints" in a JSON file. With both,
-                    // the single value wins, so that an environment variable replaces the list from a file.
-                    var text = setting.Value is { Length: > 0 } value
-                        ? value
-                        : string.Join(',', setting.GetChildren().Select(item => item.Value));
-                    Set(setting.Path, setting.Key, text);
-                }
-            }
-        }
+        var connection = name == Options.DefaultName ? ReadSection(settings, configuration, errors) : name;
 
         // The connection string is read last, so it overrides the section.
+        ReadConnectionString(settings, configuration, connection, errors);
+        if (errors.Count > 0)
+        {
+            throw new OptionsValidationException(name, typeof(RaftClusterSettings), errors);
+        }
+    }
+
+    /// <summary>Reads the section <c>RaftCluster</c>, and returns the name of the connection string to use.</summary>
+    private static string ReadSection(RaftClusterSettings settings, IConfiguration configuration, List<string> errors)
+    {
+        var section = configuration.GetSection(Section);
+        var connection = section[ConnectionName] is { Length: > 0 } specified ? specified : "raft";
+        if (connection != "raft" && configuration.GetConnectionString(connection) is null)
+        {
+            errors.Add($"{Section}:{ConnectionName}: there is no ConnectionStrings:{connection}.");
+        }
+
+        foreach (var setting in section.GetChildren())
+        {
+            if (setting.Key.Equals(ConnectionName, StringComparison.OrdinalIgnoreCase))
+            {
+                continue;
+            }
+
+            // A setting has a single value, or a list of children, as "Endpoints" in a JSON file. With both, the single
+            // value wins, so that an environment variable replaces the list from a file.
+            var text = setting.Value is { Length: > 0 } value
+                ? value
+                : string.Join(',', setting.GetChildren().Select(item => item.Value));
+            Set(settings, setting.Path, setting.Key, text, errors);
+        }
+
+        return connection;
+    }
+
+    private static void ReadConnectionString(
+        RaftClusterSettings settings,
+        IConfiguration configuration,
+        string connection,
+        List<string> errors
+    )
+    {
         var connectionPath = $"ConnectionStrings:{connection}";
         try
         {
             foreach (var (key, text) in Parts(configuration.GetConnectionString(connection) ?? ""))
             {
                 // Don't print an unknown name: the text before an equals sign may be part of a token.
-                Set(_setters.ContainsKey(key) ? $"{connectionPath}: {key}" : $"A name in {connectionPath}", key, text);
+                var path = _setters.ContainsKey(key) ? $"{connectionPath}: {key}" : $"A name in {connectionPath}";
+                Set(settings, path, key, text, errors);
             }
         }
         catch (ArgumentException)
         {
             errors.Add(
-                $"{connectionPath} can't be read: " + $"write Endpoints=http://host:port,http://host:port;Token=secret."
+                $"{connectionPath} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret."
             );
         }
+    }
 
-        if (errors.Count > 0)
+    /// <summary>Applies one setting, unless it is blank. <paramref name="path"/> names it in an error.</summary>
+    private static void Set(RaftClusterSettings settings, string path, string key, string text, List<string> errors)
+    {
+        try
         {
-            throw new OptionsValidationException(name, typeof(RaftClusterSettings), errors);
+            if (!_setters.TryGetValue(key, out var set))
+            {
+                errors.Add($"{path} is no setting; those are {string.Join(", ", _setters.Keys)}.");
+            }
+            else if (!string.IsNullOrWhiteSpace(text))
+            {
+                set(settings, text.Trim());
+            }
         }
-
-        void Set(string path, string key, string text)
+        catch (FormatException wrong)
         {
-            try
-            {
-                if (!_setters.TryGetValue(key, out var set))
-                {
-                    errors.Add($"{path} is no setting; those are {string.Join(", ", _setters.Keys)}.");
-                }
-                else if (!string.IsNullOrWhiteSpace(text))
-                {
-                    set(settings, text.Trim());
-                }
-            }
-            catch (FormatException wrong)
-            {
-                errors.Add($"{path} is '{text}': {wrong.Message}");
-            }
+            errors.Add($"{path} is '{text}': {wrong.Message}");
         }
     }
 

@@ -6,6 +6,10 @@ namespace RaftCluster.Client;
 /// Acquires a lock for one owner. It repeats the request under the same owner name until the lock is granted or the
 /// wait times out.
 /// </summary>
+/// <remarks>
+/// Each request waits in the lock's queue at the node. A grant comes with a lease, which the holder must renew in time.
+/// So after a grant, this also finds a time from which the lease's TTL can safely be counted.
+/// </remarks>
 internal sealed class LockAcquisition(
     Dispatcher dispatcher,
     Requests requests,
@@ -86,6 +90,9 @@ internal sealed class LockAcquisition(
         return left;
     }
 
+    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    /// <summary>Requests the lock once, and waits for it for up to <paramref name="left"/>.</summary>
     private async Task<Result> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
     {
         // The request needs no idempotency key: a retry by the same owner gets the same grant.
@@ -99,11 +106,10 @@ internal sealed class LockAcquisition(
         ) with
         {
             IsRepeatable = true,
-            // The wait is sent in the query. Each attempt asks only for the wait that is left: its remaining time, less
-            // the part that is set aside for the request itself.
+            // The wait is sent in the query. If the dispatcher retries the call, it builds the query again from the
+            // call's remaining time, so that the attempts together wait no longer than the caller wants.
             SendsWaitHeader = false,
-            TargetWithin = remaining =>
-                LockTarget.Acquire(name, owner, options, remaining - _timeout < left ? remaining - _timeout : left),
+            TargetWithin = remaining => LockTarget.Acquire(name, owner, options, Shorter(remaining - _timeout, left)),
         };
         try
         {

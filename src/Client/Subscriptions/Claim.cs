@@ -6,6 +6,11 @@ namespace RaftCluster.Client;
 /// A worker's claim on the events of one <c>take</c>. It batches the worker's verdicts (done, failed or released) into
 /// few requests, and extends the claim until it is disposed.
 /// </summary>
+/// <remarks>
+/// The worker's loop calls <see cref="Begin"/> before an event, and <see cref="Finish"/> or <see cref="Fail"/> after
+/// it. These only record the verdict. It is sent by the next <see cref="SettleAsync"/>: periodically from the
+/// background loop that extends the claim, and for the last time when the claim is disposed.
+/// </remarks>
 internal sealed class Claim : IAsyncDisposable
 {
     private const int MaxReasonLength = 200;
@@ -15,6 +20,8 @@ internal sealed class Claim : IAsyncDisposable
     private readonly long _id;
     private readonly TimeSpan _duration;
     private readonly CancellationTokenSource _lost;
+
+    // Cancelled by the disposal, to end the loop that extends the claim.
     private readonly CancellationTokenSource _ended = new();
     private readonly Task _extending;
 
@@ -98,8 +105,8 @@ internal sealed class Claim : IAsyncDisposable
         await _sending.WaitAsync(cancellationToken);
         try
         {
-            string[] done,
-                released;
+            string[] done;
+            string[] released;
             Retry[] failed;
             lock (_lock)
             {
@@ -147,16 +154,7 @@ internal sealed class Claim : IAsyncDisposable
                 await Task.Yield();
             }
 
-            lock (_lock)
-            {
-                var hasFailed = _open.ToLookup(open => open.Value && !Stopping.IsCancellationRequested);
-                _failed.AddRange(
-                    hasFailed[true]
-                        .Select(open => new Retry(open.Key, After: null, "the worker left its loop at this event"))
-                );
-                _released.AddRange(hasFailed[false].Select(open => open.Key));
-                _open.Clear();
-            }
+            FailOrReleaseOpenEvents();
 
             _ = await SettleAsync(CancellationToken.None);
         }
@@ -164,6 +162,30 @@ internal sealed class Claim : IAsyncDisposable
         {
             _lost.Dispose();
             _ended.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Gives a verdict to each event that has none. One that the worker has begun has failed, unless the worker left it
+    /// because it is stopping. The others are released, which does not count as an attempt.
+    /// </summary>
+    private void FailOrReleaseOpenEvents()
+    {
+        lock (_lock)
+        {
+            foreach (var (id, isBegun) in _open)
+            {
+                if (isBegun && !Stopping.IsCancellationRequested)
+                {
+                    _failed.Add(new Retry(id, After: null, "the worker left its loop at this event"));
+                }
+                else
+                {
+                    _released.Add(id);
+                }
+            }
+
+            _open.Clear();
         }
     }
 

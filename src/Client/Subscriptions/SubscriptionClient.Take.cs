@@ -5,7 +5,12 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <content>Taking events as a worker.</content>
+/// <content>
+/// The part of a subscription's client with which a worker takes events. A <see cref="ClaimPoller"/> waits for a
+/// <see cref="Claim"/>: some events that only this worker has for a time. The loop marks each event as begun and then
+/// as finished, and disposing of the claim reports that to the cluster. <c>_path</c> is the subscription's URL path,
+/// and <c>_calls</c> sends the requests.
+/// </content>
 public sealed partial class SubscriptionClient
 {
     internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";

@@ -9,6 +9,11 @@ namespace RaftCluster.Client;
 /// preserves what the program does not mention: sharing, quotas, quorums, and properties that this client does not
 /// know.
 /// </summary>
+/// <remarks>
+/// <see cref="TableCatalog"/> reads the table's definition, merges with <see cref="Of"/>, and writes the result back.
+/// For example, the table has the columns name and email, and the program asks for name and age. The result has all
+/// three. The program lacks email, so it counts as an older build, which changes no existing quota or default.
+/// </remarks>
 internal static class DefinitionMerge
 {
     private static readonly string[] _settings = ["maxRows", "maxBytes", "sites", "home"];
@@ -39,17 +44,12 @@ internal static class DefinitionMerge
     /// <returns>Null when nothing is missing.</returns>
     internal static JsonObject? Of(JsonObject found, JsonObject requested, bool onlyAdds)
     {
-        // ReportedMembers are the status that a node adds, such as the row count. They are no part of the definition.
-        var before = (JsonObject)found.DeepClone();
-        foreach (var name in TableDefinition.ReportedMembers)
-        {
-            before.Remove(name);
-        }
+        var before = WithoutStatus(found);
 
         var existingColumns = ColumnsOf(found) ?? [];
         var requestedColumns = ColumnsOf(requested);
         // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
-        var isOlder = existingColumns.Keys.Any(name => requestedColumns?.ContainsKey(name) != true);
+        var isOlderBuild = existingColumns.Keys.Any(name => requestedColumns?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();
         foreach (var (name, value) in requested)
         {
@@ -57,13 +57,13 @@ internal static class DefinitionMerge
             {
                 merged[name] =
                     name == "columns"
-                        ? Columns(existingColumns, requestedColumns!, isOlder)
-                        : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
+                        ? MergeColumns(existingColumns, requestedColumns!, isOlderBuild)
+                        : MergeProperty(name, before[name], value, isOlderBuild, onlyAdds).DeepClone();
             }
         }
 
-        // "key" says where keys come from, and defaults to "given". A table can't change it. So always send the
-        // program's value, even if it omits it, for the node to reject a mismatch.
+        // "key" says where keys come from, and defaults to "given". It can never change. The program's value is sent
+        // even if it is the default, so that the node rejects a program which expects other keys than the table has.
         merged["key"] = requested["key"]?.DeepClone() ?? "given";
         before["key"] ??= "given";
         if (JsonNode.DeepEquals(merged, before))
@@ -90,7 +90,7 @@ internal static class DefinitionMerge
             var specified = requested["leaderless"] as JsonObject ?? [];
             differing.AddRange(
                 from setting in _leaderlessSettings
-                where !JsonNode.DeepEquals(SettingOf(existing, setting), SettingOf(specified, setting))
+                where !JsonNode.DeepEquals(NormalizedSetting(existing, setting), NormalizedSetting(specified, setting))
                 select $"leaderless.{setting}"
             );
         }
@@ -98,24 +98,44 @@ internal static class DefinitionMerge
         return differing;
     }
 
+    /// <summary>Copies a definition without the status that a node adds to it, such as the row count.</summary>
+    private static JsonObject WithoutStatus(JsonObject definition)
+    {
+        var copy = (JsonObject)definition.DeepClone();
+        foreach (var name in TableDefinition.ReportedMembers)
+        {
+            copy.Remove(name);
+        }
+
+        return copy;
+    }
+
     /// <summary>Merges one property of the definition other than its columns.</summary>
-    private static JsonNode Member(string name, JsonNode? found, JsonNode requested, bool isOlder, bool onlyAdds) =>
+    private static JsonNode MergeProperty(
+        string name,
+        JsonNode? found,
+        JsonNode requested,
+        bool isOlderBuild,
+        bool onlyAdds
+    ) =>
         (name, found, requested) switch
         {
             // The table does not have the property yet.
             (_, null, _) => requested,
             // An older build never changes a quota, and a merge that only adds never lowers one.
-            ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(requested) < Number(found)) => found,
-            ("sites", JsonArray existing, JsonArray specified) => Sites(existing, specified),
+            ("maxRows" or "maxBytes", _, _) when isOlderBuild || (onlyAdds && Number(requested) < Number(found)) =>
+                found,
+            ("sites", JsonArray existing, JsonArray specified) => MergeSites(existing, specified),
             // The rows' homes may have moved since the program was built.
             ("home", _, _) => found,
             // An operator may have tuned the quorums, and a merge that only adds leaves them alone.
             ("leaderless", _, _) when onlyAdds => found,
-            ("leaderless", JsonObject existing, JsonObject specified) => Leaderless(existing, specified),
+            ("leaderless", JsonObject existing, JsonObject specified) => MergeLeaderless(existing, specified),
             _ => requested,
         };
 
-    private static JsonObject Leaderless(JsonObject found, JsonObject requested)
+    /// <summary>Applies the quorums and other settings that the program specifies, and keeps the rest.</summary>
+    private static JsonObject MergeLeaderless(JsonObject found, JsonObject requested)
     {
         var merged = (JsonObject)found.DeepClone();
         // A sloppy table acknowledges writes below its quorums, which would undo the quorums that the program asks for.
@@ -127,12 +147,12 @@ internal static class DefinitionMerge
 
         foreach (var (setting, _) in requested)
         {
-            if (SettingOf(requested, setting) is not { } value)
+            if (NormalizedSetting(requested, setting) is not { } value)
             {
                 // The program asks for the default, which a definition expresses by omitting the setting.
                 merged.Remove(setting);
             }
-            else if (!JsonNode.DeepEquals(SettingOf(found, setting), value))
+            else if (!JsonNode.DeepEquals(NormalizedSetting(found, setting), value))
             {
                 merged[setting] = requested[setting]!.DeepClone();
             }
@@ -147,7 +167,7 @@ internal static class DefinitionMerge
     }
 
     /// <summary>Normalizes a setting of <c>leaderless</c> for comparison; null for its default.</summary>
-    private static JsonNode? SettingOf(JsonObject settings, string name) =>
+    private static JsonNode? NormalizedSetting(JsonObject settings, string name) =>
         settings[name] switch
         {
             // The defaults: sloppy is false, w and r are a majority (also spelled "quorum"), and the TTL is never.
@@ -171,24 +191,26 @@ internal static class DefinitionMerge
     }
 
     /// <summary>Returns the table's sites, followed by the requested ones that it lacks.</summary>
-    private static JsonArray Sites(JsonArray found, JsonArray requested)
+    private static JsonArray MergeSites(JsonArray found, JsonArray requested)
     {
         var added = requested.Where(site => !found.Any(known => JsonNode.DeepEquals(known, site)));
         return [.. found.Concat(added).Select(static site => site?.DeepClone())];
     }
 
     /// <summary>Returns the table's columns in their order, followed by the requested ones that it lacks.</summary>
-    private static JsonArray Columns(
+    private static JsonArray MergeColumns(
         OrderedDictionary<string, JsonObject> found,
         OrderedDictionary<string, JsonObject> requested,
-        bool isOlder
+        bool isOlderBuild
     )
     {
         var columns = new JsonArray();
         foreach (var (name, column) in found)
         {
             columns.Add(
-                requested.TryGetValue(name, out var other) ? Column(column, other, isOlder) : column.DeepClone()
+                requested.TryGetValue(name, out var specified)
+                    ? MergeColumn(column, specified, isOlderBuild)
+                    : column.DeepClone()
             );
         }
 
@@ -204,7 +226,7 @@ internal static class DefinitionMerge
     }
 
     /// <summary>Merges a column so that it accepts every value that either definition accepts.</summary>
-    private static JsonObject Column(JsonObject found, JsonObject requested, bool isOlder)
+    private static JsonObject MergeColumn(JsonObject found, JsonObject requested, bool isOlderBuild)
     {
         var merged = (JsonObject)found.DeepClone();
         foreach (var (name, value) in requested)
@@ -215,7 +237,7 @@ internal static class DefinitionMerge
             {
                 "type" => Is(found[name], "any"),
                 "nullable" => found[name]?.GetValueKind() is JsonValueKind.True,
-                "default" => value is null || (isOlder && found[name] is not null),
+                "default" => value is null || (isOlderBuild && found[name] is not null),
                 _ => false,
             };
             if (!keepsExisting)

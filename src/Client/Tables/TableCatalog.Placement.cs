@@ -3,7 +3,11 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <content>Where the rows of placed tables are.</content>
+/// <content>
+/// The part of the client's API for tables that shows and controls where the rows of placed tables are.
+/// <c>_requests</c> builds a call, and <c>_dispatcher</c> sends it with retries. It throws for all errors but 404 and
+/// 412, which it returns. <c>Path</c> is <c>/v1/tables</c>.
+/// </content>
 public partial class TableCatalog
 {
     /// <summary>Returns where the partitions of a placed table are stored, and whether any are moving.</summary>

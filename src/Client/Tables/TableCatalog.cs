@@ -1,17 +1,17 @@
 using System.Net;
-using System.Text;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 
 namespace RaftCluster.Client;
 
 /// <summary>Creates, changes, lists and drops tables (<c>/v1/tables</c>).</summary>
+/// <remarks>
+/// There are three ways to define a table, and each creates a missing one. For an existing table, <c>DefineAsync</c>
+/// adds columns and applies settings, <c>EnsureAsync</c> only adds, and <c>ReplaceAsync</c> also drops what the
+/// definition lacks.
+/// </remarks>
 public partial class TableCatalog
 {
     private const string Path = "/v1/tables";
-
-    /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
-    private const int MaxTries = 20;
 
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
@@ -324,84 +324,6 @@ public partial class TableCatalog
 
         var body = Requests.Body(response, ClientJson.Default.DeleteBody, outcome: Outcome.Applied);
         return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed };
-    }
-
-    /// <summary>
-    /// Reads the definition, merges in what is missing, and writes it back on the condition that no other client has
-    /// changed it since. Otherwise retries. With <paramref name="onlyAdds"/>, the table keeps the settings for which
-    /// the caller has other values.
-    /// </summary>
-    private async Task<DefineResult> MergeAsync(
-        string name,
-        ReadOnlyMemory<byte> definition,
-        WriteOptions? options,
-        bool onlyAdds,
-        CancellationToken cancellation
-    )
-    {
-        options ??= WriteOptions.Default;
-
-        // Merge only without a precondition, or with "exists". Any other one says which definition the caller expects,
-        // so the new one is sent as it is. So is one that can't be parsed, for the node to report the error.
-        var merges = options.When == Precondition.None || options.When == Precondition.Exists;
-        if (!merges || DefinitionMerge.Read(definition.Span) is not { } requested)
-        {
-            return await ReplaceAsync(name, definition, options, cancellation);
-        }
-
-        var readOptions = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
-        // The request depends on the current definition, so the caller's idempotency key can't identify it. The merge
-        // is idempotent anyway.
-        var writeOptions = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
-        for (var tries = 1; ; tries++)
-        {
-            var response = await _dispatcher.SendAsync(
-                _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", readOptions),
-                cancellation
-            );
-            var exists = response.Status is not HttpStatusCode.NotFound;
-            if (!exists && options.When == Precondition.Exists)
-            {
-                return new DefineResult.Refused(CurrentRevision: null);
-            }
-
-            var found = exists
-                ? JsonNode.Parse(response.Body) as JsonObject ?? throw Requests.Malformed("a table's definition")
-                : null;
-            // The revision is normally the ETag. For kv it is only in the body, and is missing before its first quota.
-            var revision = response.Headers.ETag ?? (long?)found?["revision"];
-            var merged = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
-            // The settings that the table will keep although the caller has other values, for the result to report.
-            var differing = DefinitionMerge.DifferingSettings(merged ?? found!, requested);
-
-            // The table lacks nothing, so no write is needed.
-            if (merged is null)
-            {
-                return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
-            }
-
-            // Write only if the definition is still the one that was read, or is still missing.
-            writeOptions = writeOptions with
-            {
-                When = exists && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
-            };
-            var result = await ReplaceAsync(
-                name,
-                Encoding.UTF8.GetBytes(merged.ToJsonString()),
-                writeOptions,
-                cancellation
-            );
-            if (result is DefineResult.Defined defined)
-            {
-                return defined with { Kept = [.. differing.Union(defined.Kept)] };
-            }
-
-            // The precondition has failed: another client has changed the definition since the read.
-            if (tries == MaxTries)
-            {
-                return result;
-            }
-        }
     }
 
     /// <summary>

@@ -8,6 +8,11 @@ namespace RaftCluster.Extensions.Caching;
 /// holds only the value's unique id and its number of chunks. It is written after its chunks, so a reader never gets a
 /// partial value or a mix of two. A chunk's key is <c>PREFIX/ID/NUMBER</c>, with one prefix for each cache key.
 /// </summary>
+/// <remarks>
+/// The hard part is deleting chunks. Those that the entry does not refer to may be of a replaced value, or of a value
+/// whose entry another process is about to write. So <see cref="RemoveUnusedAsync"/> deletes them only if their entry
+/// is known to have been written, or if they are old. A row's revision gives its age: here it is a time.
+/// </remarks>
 internal sealed class ChunkedValues(CacheTable table)
 {
     /// <summary>In base64 this fits a node's default limit of 1 MiB.</summary>
@@ -49,7 +54,7 @@ internal sealed class ChunkedValues(CacheTable table)
         var timeToLive = unchunked.Expiry.TimeToLive(now, ChunkGraceMs);
         var chunks = (value.Length + ChunkLength - 1) / ChunkLength;
         var entry = unchunked with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = chunks };
-        MarkChunked(key);
+        RememberAsChunked(key);
         try
         {
             foreach (var row in Keys(key, entry))
@@ -74,7 +79,7 @@ internal sealed class ChunkedValues(CacheTable table)
     /// <returns>The value; null if a chunk is missing.</returns>
     internal async Task<byte[]?> ReadAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
     {
-        MarkChunked(key);
+        RememberAsChunked(key);
         using var value = new MemoryStream();
         foreach (var row in Keys(key, entry))
         {
@@ -123,20 +128,14 @@ internal sealed class ChunkedValues(CacheTable table)
 
         try
         {
-            var chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
-            if (ownEntry.Parts > 0 && chunks.Exists(chunk => IdOf(chunk) != ownEntry.Id && IdOf(chunk) != replaced?.Id))
+            var chunks = await ListChunksAsync(key, cancellationToken);
+            var hasThirdValue = chunks.Exists(chunk => IdOf(chunk) != ownEntry.Id && IdOf(chunk) != replaced?.Id);
+            if (ownEntry.Parts > 0 && hasThirdValue)
             {
-                // There are chunks of a third value, so a concurrent writer may replace this entry without having seen
-                // it. Each writer marks itself finished and then lists again, so the last one sees them all.
-                var mark = BareRow(value: default);
-                var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
-                _ = await table.PutAsync(
-                    $"{key.ChunkPrefix}{ownEntry.Id}/{Finished}",
-                    mark,
-                    timeToLive,
-                    cancellationToken
-                );
-                chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+                // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
+                // and then lists again, so the last one sees them all.
+                await MarkFinishedAsync(key, ownEntry, cancellationToken);
+                chunks = await ListChunksAsync(key, cancellationToken);
             }
 
             // Collect the values whose entry was written. If such a value is not the current one, it never will be
@@ -152,9 +151,9 @@ internal sealed class ChunkedValues(CacheTable table)
             var current = row is null || row.Revision < written ? ownEntry : CacheRow.Read(row);
             foreach (var chunk in chunks.Where(chunk => IdOf(chunk) != current?.Id))
             {
-                // Other chunks may belong to a write that is still under way, so they go only when they are old.
-                // Revisions are timestamps here, in microseconds.
-                if (finished.Contains(IdOf(chunk)) || chunk.Revision < written - AbandonedAfterMicroseconds)
+                // Chunks that are not known to be finished may belong to a write that is still under way.
+                var isAbandoned = chunk.Revision < written - AbandonedAfterMicroseconds;
+                if (finished.Contains(IdOf(chunk)) || isAbandoned)
                 {
                     _ = await table.DeleteAsync(chunk.Key, cancellationToken);
                 }
@@ -177,7 +176,7 @@ internal sealed class ChunkedValues(CacheTable table)
     {
         try
         {
-            var chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            var chunks = await ListChunksAsync(key, cancellationToken);
             if (chunks.Count == 0)
             {
                 return;
@@ -223,7 +222,19 @@ internal sealed class ChunkedValues(CacheTable table)
         }
     }
 
-    private void MarkChunked(CacheKey key)
+    /// <summary>Lists the keys and revisions of all chunks and markers of a cache key.</summary>
+    private ValueTask<List<Row>> ListChunksAsync(CacheKey key, CancellationToken cancellationToken) =>
+        table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+
+    /// <summary>Writes the marker that tells other writers that this value's entry was written.</summary>
+    private async Task MarkFinishedAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
+    {
+        var markerKey = $"{key.ChunkPrefix}{entry.Id}/{Finished}";
+        var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
+        _ = await table.PutAsync(markerKey, BareRow(value: default), timeToLive, cancellationToken);
+    }
+
+    private void RememberAsChunked(CacheKey key)
     {
         if (_chunkedKeys.TryAdd(key.Row, true) && _chunkedKeys.Count > MaxChunkedKeys)
         {

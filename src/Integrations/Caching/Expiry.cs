@@ -32,14 +32,21 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
     }
 
     /// <summary>
-    /// Whether an access must extend the expiry of a row with this much time left. It must if less than the sliding
-    /// expiration is left, unless the absolute expiration would allow no more than the slack to be added. <paramref
-    /// name="now"/> is in Unix milliseconds.
+    /// Whether an access must extend the expiry of a row with this much time left. <paramref name="now"/> is in Unix
+    /// milliseconds.
     /// </summary>
-    internal bool MustSlide(TimeSpan? left, long now) =>
-        Sliding is { } sliding
-        && left is { } time
-        && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Slack(sliding));
+    internal bool MustSlide(TimeSpan? left, long now)
+    {
+        if (Sliding is not { } sliding || left is not { } time)
+        {
+            return false;
+        }
+
+        // The row must last for the sliding expiration from now on. But if its absolute expiration leaves no more than
+        // the slack to gain, the write is not worth it.
+        var untilAbsolute = (Until ?? long.MaxValue) - now;
+        return time.TotalMilliseconds < Math.Min(sliding, untilAbsolute - Slack(sliding));
+    }
 
     /// <summary>
     /// Returns the TTL for the entry's row, within the range that a node accepts. Beyond the maximum it is infinite.

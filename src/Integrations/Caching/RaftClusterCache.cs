@@ -77,7 +77,10 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             // A chunk is missing, so another write may have replaced the entry. Try again with the new entry. If it is
             // still the same one, its chunk is lost, and that counts as a miss.
             found = await FindAsync(cacheKey, token).ConfigureAwait(false);
-            found = found?.Entry.Id == entry.Id ? null : found;
+            if (found?.Entry.Id == entry.Id)
+            {
+                return null;
+            }
         }
 
         return null;
@@ -124,6 +127,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var cacheKey = KeyOf(key);
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, MaximumValueLength, nameof(value));
+
+        // 1. Build the entry. For a long value, write its chunks, and let the entry refer to them.
         var expiry = Expiry.Of(options, _time.GetUtcNow());
         var entry = new CacheRow(
             value.IsSingleSegment ? value.First : value.ToArray(),
@@ -138,23 +143,23 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             entry = await _chunkedValues.WriteAsync(cacheKey, entry, Now, token).ConfigureAwait(false);
         }
 
-        // Read the old entry first only if chunks are involved: this value has some, or this process has seen the key
-        // with some. Most keys never have a long value, and their writes are one request.
+        // 2. Write the entry. Read the old one first only if chunks are involved: this value has some, or this process
+        // has seen the key with some. Most keys never have a long value, and their writes are one request.
         var mayHaveChunks = isLong || _chunkedValues.IsKnownChunked(cacheKey);
         var replaced = mayHaveChunks
             ? CacheRow.Read(await _table.GetAsync(cacheKey.Row, token).ConfigureAwait(false))
             : null;
 
-        // The result is null if a later write has replaced this one before it was confirmed.
         var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
+
+        // 3. Remove the chunks of replaced values. "written" is null if a later write has replaced this one before it
+        // was confirmed.
         if (mayHaveChunks)
         {
-            // This also removes chunks that other writers left behind long before this write. In a table without a
-            // leader, the revision is the write's time. If it is unknown, 0 makes sure that no chunk counts as that
-            // old.
-            await _chunkedValues
-                .RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
-                .ConfigureAwait(false);
+            // Chunks that were abandoned long before this write go too. In a table without a leader, a revision is a
+            // timestamp. If this write's is unknown, 0 makes sure that no chunk counts as that old.
+            var writtenAt = written?.Revision ?? 0;
+            await _chunkedValues.RemoveUnusedAsync(cacheKey, entry, replaced, writtenAt, token).ConfigureAwait(false);
         }
         else if (written is not null && !_short.ReplacedNoChunks(cacheKey, written))
         {
@@ -214,8 +219,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             _short.Add(key, row!.Revision, row.Version);
         }
 
-        // The negation also admits an Until of null, which means no absolute expiration.
-        return entry is not null && !(entry.Until <= Now) ? (row!, entry) : null;
+        var hasExpired = entry?.Until <= Now;
+        return entry is null || hasExpired ? null : (row!, entry);
     }
 
     private async Task TrySlideAsync(CacheKey key, Row row, CacheRow entry, CancellationToken token)
@@ -252,17 +257,15 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
             // The touch gave a newer entry the old entry's expiry. Restore its own, unless it was replaced in turn.
             // The caller must not cancel this repair, or the wrong expiry would stay.
-            if (
-                await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
-                || newer.Row.Revision != touched
-            )
+            token = CancellationToken.None;
+            var current = await FindAsync(key, token).ConfigureAwait(false);
+            if (current is not { } newer || newer.Row.Revision != touched)
             {
                 return;
             }
 
             row = newer.Row;
             entry = newer.Entry;
-            token = CancellationToken.None;
         }
     }
 

@@ -8,9 +8,12 @@ namespace RaftCluster.Extensions.Configuration;
 /// revision.
 /// </summary>
 /// <remarks>
-/// A running application keeps its last good values through any failure, which is only reported. The start can fail:
-/// when the cluster is unavailable and no values are known, or a row is unreadable, unless the source is
-/// <c>Optional</c>; and when there are no rows, if it has <c>RequireRows</c>.
+/// <see cref="Load"/> reads the rows once, and starts a task that applies each later change and reloads the
+/// configuration. A running application keeps its last good values through any failure, which is only reported.
+/// <para>
+/// Only the start can fail. Unless the source is <c>Optional</c>, it fails if a row is unreadable, or if the cluster is
+/// unavailable and no values are known. With <c>RequireRows</c>, it also fails if there are no rows.
+/// </para>
 /// </remarks>
 internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, IDisposable
 {
@@ -89,10 +92,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             _ = SetRows(rows, stopped);
             return next;
         }
-        catch (RaftClusterException unavailable)
-            when ((unavailable is ClusterUnavailableException || unavailable.Retryable)
-                && (AreUsable(_rows) || _source.Optional)
-            )
+        catch (RaftClusterException unavailable) when (IsOutage(unavailable) && (AreUsable(_rows) || _source.Optional))
         {
             var values = _rows is null ? "no values" : "the last known values";
             Report(
@@ -110,6 +110,9 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             return null;
         }
     }
+
+    private static bool IsOutage(RaftClusterException failed) =>
+        failed is ClusterUnavailableException || failed.Retryable;
 
     // Whether the application can run with these rows. Having none is a failure only at startup with RequireRows.
     private bool AreUsable(ConfigurationRows? rows) =>
@@ -162,12 +165,10 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             }
             catch (Exception failed)
             {
-                // Report each error once. An outage and a compaction are not reported, because retrying resolves them.
-                if (
-                    !stopped.IsCancellationRequested
-                    && failed.Message != reported
-                    && failed is not ClusterUnavailableException and not RaftClusterException { Code: "compacted" }
-                )
+                // Report each error once, unless the next listing will resolve it.
+                var resolvesItself =
+                    failed is ClusterUnavailableException or RaftClusterException { Code: "compacted" };
+                if (!stopped.IsCancellationRequested && !resolvesItself && failed.Message != reported)
                 {
                     Report(new IOException($"'{_source.Prefix}' keeps its values. {failed.Message}", failed));
                     reported = failed.Message;
@@ -190,7 +191,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             page = await _client.ListPageAsync(RangeQuery.ForPrefix(_source.Prefix), page?.Next, options, stopped);
             foreach (var row in page.Rows)
             {
-                rows = With(rows, before, row.Key, new RowValue(row.Value, row.ContentType));
+                rows = WithRow(rows, before, row.Key, new RowValue(row.Value, row.ContentType));
             }
         } while (page.Next is not null);
 
@@ -201,11 +202,12 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     private ConfigurationRows Apply(ChangeEvent transaction) =>
         transaction.Changes.Aggregate(
             _rows ?? ConfigurationRows.None,
-            (rows, change) => change.After is { } value ? With(rows, rows, change.Key, value) : rows.Without(change.Key)
+            (rows, change) =>
+                change.After is { } value ? WithRow(rows, rows, change.Key, value) : rows.Without(change.Key)
         );
 
     // Returns the rows with this one added. If its value can't be parsed, it keeps the value that it has in "before".
-    private ConfigurationRows With(ConfigurationRows rows, ConfigurationRows before, string key, RowValue value)
+    private ConfigurationRows WithRow(ConfigurationRows rows, ConfigurationRows before, string key, RowValue value)
     {
         // The key may only share the prefix, as config/apple does with config/app.
         if (RowReader.PathOf(_source.Prefix, key) is not { } path)
@@ -277,19 +279,19 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
                 ReportNewClashes(rows);
             }
 
-            var before = Data;
-            var now = rows.Flatten();
+            var oldValues = Data;
+            var newValues = rows.Flatten();
             _rows = rows;
-            Data = now;
-            return before.Count != now.Count || !now.All(before.Contains);
+            Data = newValues;
+            return oldValues.Count != newValues.Count || !newValues.All(oldValues.Contains);
         }
     }
 
     private void ReportNewClashes(ConfigurationRows rows)
     {
-        var known = _clashes;
+        var reported = _clashes;
         _clashes = [.. rows.Clashes()];
-        foreach (var clash in _clashes.Except(known))
+        foreach (var clash in _clashes.Except(reported))
         {
             Report(new InvalidDataException(clash));
         }

@@ -8,6 +8,11 @@ namespace Medallion.Threading.RaftCluster;
 /// unique name, which gives it a lease and a fence. Fences order the tickets, so a new ticket never gets ahead of an
 /// existing one. A ticket waits until the tickets ahead of it admit it.
 /// </summary>
+/// <remarks>
+/// For example, a semaphore for two holders has tickets with the fences 5, 7 and 9. The third caller lists the tickets,
+/// finds two ahead of its own, and follows the change feed. When 5 or 7 is released or expires, only one is left ahead,
+/// and it holds the semaphore. Releasing the semaphore is releasing the ticket.
+/// </remarks>
 /// <param name="namedLock">The name of the semaphore or lock, with its client and options.</param>
 /// <param name="kind">
 /// Keeps the tickets of a semaphore apart from those of a reader-writer lock of the same name.
@@ -57,12 +62,11 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
             var isHeld = false;
             try
             {
-                // Always check once, whatever the timeout.
+                // Always check once, whatever the timeout. The list is null if this ticket is gone already.
                 var ahead = await ListAheadAsync(ticket, cancellationToken);
-                isHeld =
-                    ahead is not null
-                    && (admits(ahead) || await WaitAsync(ticket, ahead, admits, wait.Token))
-                    && !ticket.Lost.IsCancellationRequested;
+                var isAdmitted =
+                    ahead is not null && (admits(ahead) || await WaitAsync(ticket, ahead, admits, wait.Token));
+                isHeld = isAdmitted && !ticket.Lost.IsCancellationRequested;
                 if (isHeld)
                 {
                     return ticket;
@@ -77,12 +81,14 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-        } while (
-            !wait.IsCancellationRequested
-            && (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(started) < timeout)
-        );
+        } while (HasTimeLeft());
 
         return null;
+
+        // The timer of "wait" may fire late, so the elapsed time is checked too.
+        bool HasTimeLeft() =>
+            !wait.IsCancellationRequested
+            && (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(started) < timeout);
     }
 
     /// <summary>Waits until the tickets ahead admit this one.</summary>
@@ -156,7 +162,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         return false;
     }
 
-    /// <returns>Null when the ticket itself is gone.</returns>
+    /// <summary>Lists the names of the tickets ahead of this one; null if the ticket itself is gone.</summary>
     private async Task<HashSet<string>?> ListAheadAsync(LockHandle ticket, CancellationToken cancellationToken)
     {
         var names = await ListAsync(ticket.Fence.Number, cancellationToken);

@@ -22,6 +22,12 @@ internal sealed record ListingProgress(string History, long Revision, string Col
 /// The device's copy of the cluster's rows for each scope, with the scope's feed cursor. Only downloads write these
 /// rows; local edits are stored separately.
 /// </summary>
+/// <remarks>
+/// Rows arrive in two ways. A listing replaces all rows of a scope: <see cref="Stage"/> collects its pages in the table
+/// <c>staged</c>, <c>listings</c> records how far it is, and <see cref="EndListing"/> moves them to <c>rows</c>. From
+/// then on <see cref="ApplyChanges"/> stores the batches of the change feed. <c>scopes</c> has each scope's cursor
+/// (<c>next</c>) and columns. All methods that write run inside the caller's transaction.
+/// </remarks>
 internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 {
     /// <summary>
@@ -30,6 +36,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// </summary>
     private const string InScope = "tbl = $1 AND key >= $2 AND key < $2 || x'FF'";
 
+    /// <summary>Selects the last of the first 256 staged keys of scope $1; NULL if none is staged.</summary>
     private const string LastKeyOfBatch =
         "SELECT max(key) FROM (SELECT key FROM staged WHERE scope = $1 ORDER BY key LIMIT 256)";
 
@@ -59,8 +66,9 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
             var scope = new Scope(row.GetString(0), row.GetString(1));
             var text = row[3] as string;
             // Keep the parsed columns unless their text has changed.
-            var known = StateOf(scope).Shape;
-            states[scope] = new(row[2] as long?, text is null || known?.Text == text ? known : new TableShape(text));
+            var parsed = StateOf(scope).Shape;
+            var shape = text is null || parsed?.Text == text ? parsed : new TableShape(text);
+            states[scope] = new ScopeState(Next: row[2] as long?, shape);
         }
 
         _states = states;
@@ -74,37 +82,42 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     public bool DropUnlistedScopes()
     {
         Load();
-        foreach (var scope in scopes)
-        {
-            // A new scope inherits the columns of the table's earlier scopes, if they agree, so that the rows it keeps
-            // are presented as before.
-            var shapes = _states.Where(old => old.Key.Table == scope.Table).Select(static old => old.Value.Shape?.Text);
-            var shape = shapes.Distinct().ToList() is [var only] ? only : null;
-            file.Run(
-                "INSERT OR IGNORE INTO scopes VALUES ($1, $2, $3, NULL, $4)",
-                scope.Name,
-                scope.Table,
-                scope.Prefix,
-                shape
-            );
-        }
-
+        scopes.ForEach(AddIfNew);
         var dropped = _states.Keys.Except(scopes).ToList();
         dropped.ForEach(ClearListing);
         dropped.ForEach(scope => file.Run("DELETE FROM scopes WHERE name = $1", scope.Name));
-        dropped.ForEach(scope =>
-            file.Run(
-                $"""
-                DELETE FROM rows WHERE {InScope} AND NOT EXISTS (
-                    SELECT 1 FROM scopes s WHERE s.tbl = $1 AND key >= s.prefix AND key < s.prefix || x'FF')
-                """,
-                scope.Table,
-                scope.Prefix
-            )
-        );
+        dropped.ForEach(DeleteUncoveredRows);
         Load();
         return dropped.Count > 0;
     }
+
+    /// <summary>
+    /// Stores a scope, unless the file has it. It inherits the columns of the table's earlier scopes, if they agree, so
+    /// that the rows which it takes over from them are presented as before.
+    /// </summary>
+    private void AddIfNew(Scope scope)
+    {
+        var shapes = _states.Where(old => old.Key.Table == scope.Table).Select(static old => old.Value.Shape?.Text);
+        var shape = shapes.Distinct().ToList() is [var only] ? only : null;
+        file.Run(
+            "INSERT OR IGNORE INTO scopes VALUES ($1, $2, $3, NULL, $4)",
+            scope.Name,
+            scope.Table,
+            scope.Prefix,
+            shape
+        );
+    }
+
+    /// <summary>Deletes the rows of a dropped scope that no remaining scope covers.</summary>
+    private void DeleteUncoveredRows(Scope scope) =>
+        file.Run(
+            $"""
+            DELETE FROM rows WHERE {InScope} AND NOT EXISTS (
+                SELECT 1 FROM scopes s WHERE s.tbl = $1 AND key >= s.prefix AND key < s.prefix || x'FF')
+            """,
+            scope.Table,
+            scope.Prefix
+        );
 
     /// <summary>
     /// Called when the cluster has another history, as after a restore, so that the known revisions mean nothing. The
@@ -209,6 +222,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// <summary>Replaces a scope's rows by those that were listed, all at once.</summary>
     public void EndListing(Scope scope, long revision, string columns)
     {
+        // Delete the rows that the listing lacks, and find those that it changes. The app is notified of both kinds
+        // after the commit. The two queries run when their results are enumerated.
         var gone = file.Query(
             $"""
             DELETE FROM rows WHERE {InScope}

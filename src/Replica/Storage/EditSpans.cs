@@ -9,6 +9,11 @@ namespace RaftCluster.Replica.Storage;
 /// This is a segment tree over the numbers of writes. A span of numbers in which the row has many edits is halved, and
 /// its overlay is cached in the temporary table <c>spans</c>. After a removal, only the spans that overlap it are
 /// combined again. SQLite rolls the cache back together with the edits.
+/// <para>
+/// An edit is what one of the device's writes did to the row, and an overlay is the effect of several edits in order.
+/// For example, writes 1 to 127 have each edited the row, and the edit of write 1 is removed. The cached overlays of
+/// 64 to 127 and of 32 to 63 still hold, so only the edits up to 31 are read again.
+/// </para>
 /// </remarks>
 internal sealed class EditSpans(SqliteFile file)
 {

@@ -14,8 +14,12 @@ namespace RaftCluster.Replica.Storage;
 /// </code>
 /// <c>write</c> is the number of the app's write, and in <c>tops</c> that of the newest. <c>revision</c> is where the
 /// cluster applied it, and NULL until then. <c>changed</c> and <c>value</c> are the two parts of an overlay.
-/// An edit is dropped in the transaction that makes it obsolete. So each transaction checks only the edits that it can
-/// have affected, and costs the same however many others wait.
+/// <para>
+/// An edit is one write's change to one row. <see cref="Add"/> stores it, and reads show it from then on. If the
+/// cluster rejects the write, <see cref="Drop"/> removes the edit. If it applies the write at revision 7,
+/// <see cref="Confirm"/> records that, and the edit stays until the download has passed 7. So the row never returns to
+/// its old value in between. Each transaction checks only the edits that it can have made obsolete.
+/// </para>
 /// </remarks>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
 {
@@ -81,8 +85,8 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     {
         var reached = applied
             .Select(static row => (Edit: Edit.Read(row), Revision: row.GetInt64(3)))
-            .Where(one => rows.HasReached(one.Edit.Row, one.Revision))
-            .Select(static one => one.Edit)
+            .Where(confirmed => rows.HasReached(confirmed.Edit.Row, confirmed.Revision))
+            .Select(static confirmed => confirmed.Edit)
             .ToList();
         foreach (var (row, write) in reached)
         {

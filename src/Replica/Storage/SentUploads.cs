@@ -13,6 +13,11 @@ internal readonly record struct LastUpload(long Number, string? Hash);
 /// In the table <c>writes</c>, <c>state</c> is 0 for pending, 1 for applied and 2 for rejected, and <c>upload</c> is
 /// the <c>seq</c> of the write's upload, or NULL until it is packed. In <c>uploads</c>, <c>answered</c> is the time of
 /// the response in seconds since 1970, or NULL for the one upload that is still open.
+/// <para>
+/// The uploader takes an upload with <see cref="Next"/>, sends it, and records how it ended. For example, uploads 1 to
+/// 7 were acknowledged, and the cluster is restored to a backup that has up to 5. <see cref="Reconcile"/> then rejects
+/// the writes of 6 and 7, so that the app can retry them, and the device continues under a new id.
+/// </para>
 /// </remarks>
 internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, LocalEdits edits)
 {
@@ -106,50 +111,63 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// After a restore, compares the retained uploads with what the cluster still has, and rejects the writes that it
     /// lacks. If the current device id is out of step, the device gets a new one.
     /// </summary>
-    /// <param name="known">The last upload that this history has of each device id.</param>
+    /// <param name="lastUploads">The last upload that this history has of each device id.</param>
     /// <param name="now">The time.</param>
-    public void Reconcile(Dictionary<string, LastUpload> known, DateTimeOffset now)
+    public void Reconcile(Dictionary<string, LastUpload> lastUploads, DateTimeOffset now)
     {
-        if (FindOpen() is { } open && open.WasCancelled(known.GetValueOrDefault(open.Device)))
+        // The cluster may have applied the cancellation of the open upload, whose response was then lost.
+        if (FindOpen() is { } open && open.WasCancelled(lastUploads.GetValueOrDefault(open.Device)))
         {
             RecordCancelled(open, now);
         }
 
-        foreach (var (id, last) in known)
+        foreach (var (id, last) in lastUploads)
         {
-            // If the last upload came from another copy of the file, there is no way to tell which earlier ones were
-            // this file's.
-            var isFromThisFile =
-                file.Value(
-                    "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3",
-                    id,
-                    last.Number,
-                    last.Hash
-                )
-                is 1L;
-            var lastConfirmed = isFromThisFile ? last.Number : 0;
-            const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
-            var lost = file.Query(
-                    $"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})",
-                    id,
-                    lastConfirmed
-                )
-                .Select(static row => row.GetInt64(0));
-
-            // If the cluster's last upload is not this file's, the writes may still be applied: the cluster may be
-            // another site, which received them by replication.
-            RejectOutOfStep(lost, mayBeApplied: !isFromThisFile);
-            file.Run($"DELETE {Lost}", id, lastConfirmed);
-            // The id is out of step if the cluster's last upload is not this file's, or is older than the last one that
-            // it acknowledged.
-            if (id == device.Id && (lastConfirmed != last.Number || lastConfirmed < device.Number))
-            {
-                Abandon(mayBeApplied: !isFromThisFile);
-            }
+            ReconcileId(id, last);
         }
 
         device.RecordChecked();
     }
+
+    /// <summary>Rejects the writes of one device id that were acknowledged, and that the cluster may lack.</summary>
+    /// <param name="id">The current id of the device, or an earlier one.</param>
+    /// <param name="last">The last upload that the cluster has of that id.</param>
+    private void ReconcileId(string id, LastUpload last)
+    {
+        // If this file has sent the cluster's last upload, the cluster has the uploads up to it, and certainly no later
+        // ones. Otherwise nothing is certain: that upload may be from a copy of the file, or the cluster may be another
+        // site, which has received the writes by replication.
+        var isFromThisFile = HasSent(id, last);
+        var lastConfirmed = isFromThisFile ? last.Number : 0;
+
+        const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
+        var lostWrites = file.Query(
+                $"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})",
+                id,
+                lastConfirmed
+            )
+            .Select(static row => row.GetInt64(0));
+        RejectOutOfStep(lostWrites, mayBeApplied: !isFromThisFile);
+        file.Run($"DELETE {Lost}", id, lastConfirmed);
+
+        // The current id can't be used any more if the cluster has an upload that is not this file's, or lacks one that
+        // it has acknowledged.
+        var hasForeignUpload = lastConfirmed != last.Number;
+        var hasLostUploads = lastConfirmed < device.Number;
+        if (id == device.Id && (hasForeignUpload || hasLostUploads))
+        {
+            Abandon(mayBeApplied: !isFromThisFile);
+        }
+    }
+
+    private bool HasSent(string id, LastUpload upload) =>
+        file.Value(
+            "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3",
+            id,
+            upload.Number,
+            upload.Hash
+        )
+            is 1L;
 
     private OpenUpload? FindOpen() =>
         file.Query(
@@ -167,7 +185,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             ))
             .FirstOrDefault();
 
-    private OpenUpload? Pack(int maxWrites, int maxBytes)
+    /// <summary>The oldest unsent writes that fit into one upload.</summary>
+    private List<PendingWrite> SelectWrites(int maxWrites, int maxBytes)
     {
         // Always include the first write, however large, because a write can't be split. Envelope bounds the JSON
         // overhead of the upload, and of each write.
@@ -186,6 +205,13 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             writes.Add(write);
         }
 
+        return writes;
+    }
+
+    /// <summary>Stores a new upload under the device's next number; null if there is nothing to send.</summary>
+    private OpenUpload? Pack(int maxWrites, int maxBytes)
+    {
+        var writes = SelectWrites(maxWrites, maxBytes);
         if (writes.Count == 0)
         {
             return null;

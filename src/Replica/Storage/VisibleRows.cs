@@ -4,6 +4,11 @@ namespace RaftCluster.Replica.Storage;
 internal sealed record VisibleRow(string Key, byte[] Value, bool IsPending);
 
 /// <summary>Reads the cluster's rows with the device's own edits on top.</summary>
+/// <remarks>
+/// The app may read a long list slowly, while downloads change the rows. So <see cref="BeginList"/> copies all but the
+/// first page to the temporary table <c>listed</c>, <see cref="TakePage"/> takes the further pages from there, and
+/// <see cref="EndList"/> deletes the rest if the app stops early.
+/// </remarks>
 internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
 {
     /// <summary>A page ends with the row that brings it to this many bytes.</summary>
@@ -99,15 +104,20 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
         {
             var key = row.GetString(0);
             var stored = row[1] as byte[];
-            // Without an overlay (column 2), the row is the cluster's. With one, it is pending until the cluster has
-            // given its newest edit a revision (column 5). ApplyTo returns null if the edits have deleted the row.
-            if (row.IsDBNull(2))
+            var hasLocalEdits = !row.IsDBNull(2);
+            if (!hasLocalEdits)
             {
                 yield return new VisibleRow(key, stored!, IsPending: false);
+                continue;
             }
-            else if (new RowOverlay(Changed: row[3] as string, Value: row[4] as byte[]).ApplyTo(stored) is { } value)
+
+            // The result is null if the edits have deleted the row.
+            var overlay = new RowOverlay(Changed: row[3] as string, Value: row[4] as byte[]);
+            if (overlay.ApplyTo(stored) is { } value)
             {
-                yield return new VisibleRow(key, shape?.WithDefaults(value) ?? value, IsPending: row.IsDBNull(5));
+                // The row is pending until the cluster has given its newest edit a revision.
+                var isPending = row.IsDBNull(5);
+                yield return new VisibleRow(key, shape?.WithDefaults(value) ?? value, isPending);
             }
         }
     }

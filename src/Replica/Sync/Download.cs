@@ -37,7 +37,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// <summary>
     /// The feed's cursor: the first revision that the device lacks; null while the scope must be listed.
     /// </summary>
-    private long? Next => store.Rows.StateOf(scope).Next;
+    private long? Cursor => store.Rows.StateOf(scope).Next;
 
     /// <summary>Brings the rows up to the revision of a linearizable read.</summary>
     public async Task CatchUpAsync(CancellationToken cancellation)
@@ -78,7 +78,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// <returns>False if the scope must catch up before it can continue.</returns>
     public async Task<bool> FollowAsync(TimeSpan wait, CancellationToken cancellation)
     {
-        var (history, next) = await store.ReadAsync(() => (store.Device.History, Next), cancellation);
+        var (history, next) = await store.ReadAsync(() => (store.Device.History, Cursor), cancellation);
         try
         {
             if (history is null || next is not { } from)
@@ -97,7 +97,11 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
     }
 
-    // Returns whether the scope has caught up. On false, the caller tries again.
+    /// <summary>
+    /// Reads the table's columns and the cluster's revision, lists the scope if necessary, and follows the feed up to
+    /// that revision.
+    /// </summary>
+    /// <returns>Whether the scope has caught up. If not, the caller tries again.</returns>
     private async Task<bool> TryCatchUpAsync(string? history, CancellationToken cancellation)
     {
         var (columns, revision, clusterHistory) = await cluster.ReadTableAsync(scope.Table, history, cancellation);
@@ -108,19 +112,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             return false;
         }
 
-        if (!_hasLoadedListing)
-        {
-            var progress = await store.ReadAsync(() => store.Rows.FindProgress(scope), cancellation);
-            _listing = progress is null ? null : Listing.Resume(store, cluster, scope, progress);
-            _hasLoadedListing = true;
-        }
-
-        // Discard an interrupted listing if the history or the columns have changed. Also discard it if the feed's
-        // cursor has passed its revision, because its rows would then replace newer ones.
-        if (
-            _listing is not null
-            && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1)
-        )
+        await LoadUnfinishedListingAsync(cancellation);
+        if (_listing is not null && IsOutdated(_listing, history, columns))
         {
             _listing = null;
         }
@@ -136,10 +129,10 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
 
         // Follow the feed until the cursor has passed the revision of the read.
-        while (Next is { } from && from <= revision)
+        while (Cursor is { } from && from <= revision)
         {
             await CatchUpByFeedAsync(history, from, cancellation);
-            if (Next == from)
+            if (Cursor == from)
             {
                 // The feed brought nothing, so its node lags. The next linearizable read waits for it, or fails.
                 return false;
@@ -147,8 +140,26 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
 
         // Another task may have left the history or cleared the cursor meanwhile.
-        return await store.ReadAsync(() => store.Device.History == history && Next > revision, cancellation);
+        return await store.ReadAsync(() => store.Device.History == history && Cursor > revision, cancellation);
     }
+
+    /// <summary>On the first catch-up, takes over a listing that an earlier run of the app left unfinished.</summary>
+    private async Task LoadUnfinishedListingAsync(CancellationToken cancellation)
+    {
+        if (!_hasLoadedListing)
+        {
+            var progress = await store.ReadAsync(() => store.Rows.FindProgress(scope), cancellation);
+            _listing = progress is null ? null : Listing.Resume(store, cluster, scope, progress);
+            _hasLoadedListing = true;
+        }
+    }
+
+    /// <summary>
+    /// Whether an interrupted listing can't be continued: the history or the columns have changed, or the feed's cursor
+    /// has passed its revision, so that its rows would replace newer ones.
+    /// </summary>
+    private bool IsOutdated(Listing listing, string history, string columns) =>
+        listing.History != history || listing.Columns != columns || Cursor > listing.Revision + 1;
 
     /// <summary>
     /// Reads and stores one batch of the feed. The cluster has just responded, so a broken transfer is probably caused

@@ -9,7 +9,9 @@ namespace RaftCluster.Replica.Sync;
 /// </summary>
 /// <remarks>
 /// A full listing fetches every row. If the device has the rows already, it lists only keys and revisions first, and
-/// then fetches the ranges in which rows differ.
+/// then fetches the ranges in which rows differ. The list of ranges then starts with one for all keys, and each page
+/// of keys appends ranges of changed rows. If only c, d and x differ, and many keys lie between d and x, those are the
+/// ranges c to d, and x. Staged rows wait in a side table, so the app sees the old rows until all are replaced at once.
 /// </remarks>
 /// <param name="store">The device's store.</param>
 /// <param name="cluster">The client for the cluster.</param>
@@ -95,6 +97,7 @@ internal sealed class Listing(
             }
         }
 
+        // The write is skipped if a restore has replaced the history meanwhile.
         await store.WriteIfInHistoryAsync(
             history,
             () =>
@@ -117,7 +120,10 @@ internal sealed class Listing(
             () =>
             {
                 store.Rows.ClearListing(scope);
-                return store.Rows.StateOf(scope).Shape?.Text == columns && store.Rows.HasRevisions(scope);
+
+                // With other columns every row reads differently, even if its revision is the same.
+                var hasSameColumns = store.Rows.StateOf(scope).Shape?.Text == columns;
+                return hasSameColumns && store.Rows.HasRevisions(scope);
             },
             cancellation
         );
@@ -130,6 +136,7 @@ internal sealed class Listing(
         _hasStarted = true;
     }
 
+    /// <summary>Reads and stages all remaining pages of one range.</summary>
     private async Task FetchAsync(RangeQuery range, CancellationToken cancellation)
     {
         var staged = Task.CompletedTask;
@@ -151,6 +158,7 @@ internal sealed class Listing(
         }
     }
 
+    /// <summary>Reads one page, and adapts the size of the next one to the rows and to the link.</summary>
     private async Task<(List<SentRow> Rows, string? Next)> ReadPageAsync(
         RangeQuery range,
         string? after,

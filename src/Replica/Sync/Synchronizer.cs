@@ -6,6 +6,10 @@ using RaftCluster.Shared;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>Runs the uploads and each scope's download independently, so that none blocks another.</summary>
+/// <remarks>
+/// With automatic sync, one loop uploads the device's writes whenever it is woken, and one loop for each scope catches
+/// up and then follows the changes. <see cref="SyncAsync"/> runs the same steps once, for an app that waits for them.
+/// </remarks>
 internal sealed class Synchronizer : IAsyncDisposable
 {
     /// <summary>The pause has long reached its maximum by this many failures, so the count stops there.</summary>
@@ -33,6 +37,7 @@ internal sealed class Synchronizer : IAsyncDisposable
     private readonly CancellationTokenSource _end = new();
 #pragma warning restore CA2213
 
+    // Wakes the upload loop. It holds at most one signal, so many writes in a row wake it once.
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
@@ -63,6 +68,8 @@ internal sealed class Synchronizer : IAsyncDisposable
     /// <summary>The current failure of the uploads, or else of a download; null if all succeeded last time.</summary>
     public Exception? Error => _errors.LastOrDefault(static error => error is not null);
 
+    private int UploadErrorIndex => _downloads.Length;
+
     public void WakeUploads() => _wake.Writer.TryWrite(true);
 
     /// <summary>Uploads all pending writes, and brings every scope up to date, once.</summary>
@@ -70,19 +77,26 @@ internal sealed class Synchronizer : IAsyncDisposable
     {
         ObjectDisposedException.ThrowIf(_end.IsCancellationRequested, typeof(LocalReplica));
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _end.Token);
-        var hadWork = await _store.ReadAsync(() => _store.Outbox.Pending > 0, either.Token);
+        var hadPendingWrites = await _store.ReadAsync(() => _store.Outbox.Pending > 0, either.Token);
         var upload = PushAsync(either.Token);
         var download = CatchUpAsync(either.Token);
 
-        // Wait for both, and throw only the upload's failure now. The download's counts only if it is not repeated.
+        // Wait for both, but throw only the upload's failure now, because the download may be repeated below.
         await Task.WhenAll(upload, download).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await upload;
 
-        // Upload again, because a download may have found a new history (the cluster was restored, and may have lost
-        // uploads). If there were writes, download again too, because the first download may have finished before they
-        // were applied.
+        // A download may have found that the cluster was restored. The uploader must then check what was lost.
         await PushAsync(either.Token);
-        await (hadWork ? CatchUpAsync(either.Token) : download);
+        if (hadPendingWrites)
+        {
+            // The first download may have finished before the writes were applied.
+            await CatchUpAsync(either.Token);
+        }
+        else
+        {
+            // It has ended already, so this only throws its failure.
+            await download;
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -92,7 +106,7 @@ internal sealed class Synchronizer : IAsyncDisposable
     }
 
     private Task PushAsync(CancellationToken cancellation) =>
-        TrackErrorAsync(_downloads.Length, _uploader.PushAsync(cancellation), cancellation);
+        TrackErrorAsync(UploadErrorIndex, _uploader.PushAsync(cancellation), cancellation);
 
     private Task CatchUpAsync(CancellationToken cancellation) =>
         Task.WhenAll(_downloads.Select((_, scope) => CatchUpAsync(scope, cancellation)));

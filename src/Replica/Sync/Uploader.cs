@@ -7,6 +7,11 @@ namespace RaftCluster.Replica.Sync;
 /// Sends the outbox's pending writes to the cluster, one numbered upload at a time. An upload is resent until it gets a
 /// response. After a restore, which starts a new history, it first checks which uploads the cluster has lost.
 /// </summary>
+/// <remarks>
+/// The cluster remembers each device's last upload, so one that is sent twice is applied once. An upload ends in one of
+/// four ways: the cluster applies it; the cluster expects another number ("out of step"); no node can read it, and its
+/// writes are packed again in smaller uploads; or it is too long for a poor link, and is cancelled and packed again.
+/// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProvider time)
 #pragma warning restore CA1001
@@ -29,16 +34,16 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     /// </summary>
     public async Task PushAsync(CancellationToken cancellation)
     {
-        var newest = await store.ReadAsync(() => store.Outbox.Newest, cancellation);
+        var newestWrite = await store.ReadAsync(() => store.Outbox.Newest, cancellation);
         await _gate.WaitAsync(cancellation);
         try
         {
-            for (var histories = 0; ; )
+            for (var historyChanges = 0; ; )
             {
                 // history identifies the cluster's history that the device follows; null for none yet. isChecked says
                 // whether the device knows which of its uploads that history has.
                 var (history, isChecked, hasWork) = await store.ReadAsync(
-                    () => (store.Device.History, store.Device.IsChecked, store.Outbox.HasPendingUpTo(newest)),
+                    () => (store.Device.History, store.Device.IsChecked, store.Outbox.HasPendingUpTo(newestWrite)),
                     cancellation
                 );
                 if (isChecked && !hasWork)
@@ -58,7 +63,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
                     await (isChecked ? SendAsync(history, cancellation) : ReconcileAsync(history, cancellation));
                 }
                 catch (RaftClusterException failed)
-                    when (ClusterCalls.IsOfOtherHistory(RejectionIn(failed)) && histories++ < MaxHistories)
+                    when (ClusterCalls.IsOfOtherHistory(RejectionIn(failed)) && historyChanges++ < MaxHistories)
                 {
                     // The cluster was restored. The next round adopts its new history.
                     await store.LeaveHistoryAsync(history, cancellation);
@@ -88,15 +93,15 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     /// </summary>
     private async Task ReconcileAsync(string history, CancellationToken cancellation)
     {
-        var known = new Dictionary<string, LastUpload>();
+        var lastUploads = new Dictionary<string, LastUpload>();
         foreach (var id in await store.ReadAsync(store.Uploads.DeviceIds, cancellation))
         {
-            known[id] = await cluster.ReadLastUploadAsync(id, history, cancellation);
+            lastUploads[id] = await cluster.ReadLastUploadAsync(id, history, cancellation);
         }
 
         await store.WriteIfInHistoryAsync(
             history,
-            () => store.Uploads.Reconcile(known, time.GetUtcNow()),
+            () => store.Uploads.Reconcile(lastUploads, time.GetUtcNow()),
             cancellation
         );
     }
@@ -116,6 +121,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             return;
         }
 
+        // Each outcome is stored by one action, which runs below in a transaction of the device's file.
         Action recordOutcome;
         try
         {
@@ -126,18 +132,11 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         }
         catch (RaftClusterException failed) when (failed.Code == Rejection.OutOfStepCode)
         {
-            // The cluster expects another upload number. Either this upload's cancellation was applied and its response
-            // lost, or the device is really out of step.
-            recordOutcome = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
-                ? () => store.Uploads.RecordCancelled(upload, time.GetUtcNow())
-                : () => store.Uploads.Abandon(mayBeApplied: true);
+            recordOutcome = OutOfStepOutcome(upload, failed.Problem!);
         }
         catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
         {
-            // Halve the number of writes per upload until the one unreadable write is found, so that the others get
-            // through. Unpack withdraws the upload, rejects its write if it has only one, and returns their number.
-            var why = new Rejection(problem.Code ?? "too-large", problem.Detail, Row: null, Columns: []);
-            recordOutcome = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
+            recordOutcome = () => RecordUnreadable(upload, problem);
         }
         catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
         {
@@ -146,6 +145,32 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         }
 
         await store.WriteIfInHistoryAsync(history, recordOutcome, cancellation);
+    }
+
+    /// <summary>
+    /// What to store when the cluster expects another upload number. If its last upload is the cancellation of this
+    /// one, only the response to that was lost. Otherwise the device gives up its id, and rejects its pending writes.
+    /// </summary>
+    private Action OutOfStepOutcome(OpenUpload upload, Problem problem)
+    {
+        var last = new LastUpload(problem.Number ?? 0, problem.Hash);
+        if (upload.WasCancelled(last))
+        {
+            return () => store.Uploads.RecordCancelled(upload, time.GetUtcNow());
+        }
+
+        return () => store.Uploads.Abandon(mayBeApplied: true);
+    }
+
+    /// <summary>
+    /// Withdraws an upload that no node can read, and halves the number of writes in the next one. That repeats until
+    /// the unreadable write is alone in its upload and is rejected, so that the others get through.
+    /// </summary>
+    private void RecordUnreadable(OpenUpload upload, Problem problem)
+    {
+        var why = new Rejection(problem.Code ?? "too-large", problem.Detail, Row: null, Columns: []);
+        var writeCount = store.Uploads.Unpack(upload, why);
+        _maxWrites = Math.Max(1, writeCount / 2);
     }
 
     /// <summary>

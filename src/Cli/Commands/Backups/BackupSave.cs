@@ -84,24 +84,9 @@ internal sealed class BackupSave
         var started = context.Terminal.Time.GetTimestamp();
         var nodes = await NodesAsync(context, client);
         var named = context.Parsed.GetValue(_node);
-        if (nodes.Count == 0 && named is null)
-        {
-            return context.Fail(
-                ExitCodes.Unavailable,
-                "unreachable",
-                "no member responds",
-                "'raftctl status' shows them."
-            );
-        }
-
         if (nodes.Count == 0)
         {
-            return context.Fail(
-                ExitCodes.NotFound,
-                "no-such-member",
-                $"{named} is no member of this cluster",
-                "'raftctl member list' shows them."
-            );
+            return FailWithoutNode(context, named);
         }
 
         var options = new BackupOptions
@@ -116,43 +101,53 @@ internal sealed class BackupSave
                 ? await WriteToStandardOutputAsync(context, client, nodes, options, baseBackup)
                 : await SaveAsync(context, client, nodes, options, baseBackup, file, overwrites);
         }
-        catch (RaftClusterException dropped) when (dropped.Code == "compacted")
+        catch (Exception failed) when (FailureOf(failed) is { } failure)
         {
-            return context.Fail(
+            return failure.Report(context.Terminal, context.Json);
+        }
+    }
+
+    /// <summary>Reports that no node can be asked. <paramref name="named"/> is the value of <c>--node</c>.</summary>
+    private static int FailWithoutNode(CommandContext context, string? named) =>
+        named is null
+            ? context.Fail(ExitCodes.Unavailable, "unreachable", "no member responds", "'raftctl status' shows them.")
+            : context.Fail(
+                ExitCodes.NotFound,
+                "no-such-member",
+                $"{named} is no member of this cluster",
+                "'raftctl member list' shows them."
+            );
+
+    /// <summary>The failure for an error that needs advice specific to backups; null for any other one.</summary>
+    private static Failure? FailureOf(Exception failed) =>
+        failed switch
+        {
+            RaftClusterException { Code: "compacted" } => new Failure(
                 ExitCodes.Rejected,
                 "compacted",
-                dropped.Message,
+                failed.Message,
                 "Take a full backup: the same command without --since."
-            );
-        }
-        catch (ClusterUnavailableException late) when (late.InnerException is OperationCanceledException)
-        {
-            return context.Fail(
+            ),
+            ClusterUnavailableException { InnerException: OperationCanceledException } => new Failure(
                 ExitCodes.Unavailable,
                 "unreachable",
-                late.Message,
+                failed.Message,
                 "A node that is slow to start needs a longer --timeout; 'raftctl status' shows how the nodes are."
-            );
-        }
-        catch (ReaderLeftException)
-        {
-            return context.Fail(
+            ),
+            ReaderLeftException => new Failure(
                 ExitCodes.Local,
                 "unread",
                 "standard output was closed before the backup was complete",
                 "Discard what was written."
-            );
-        }
-        catch (InvalidDataException broken)
-        {
-            return context.Fail(
+            ),
+            InvalidDataException => new Failure(
                 ExitCodes.Unavailable,
                 "broken-backup",
-                $"the received backup is invalid: {broken.Message}",
+                $"the received backup is invalid: {failed.Message}",
                 "Nothing was saved; try again."
-            );
-        }
-    }
+            ),
+            _ => null,
+        };
 
     private static async Task<int> SaveAsync(
         CommandContext context,
@@ -218,7 +213,8 @@ internal sealed class BackupSave
         for (var at = 0; ; at++)
         {
             var left = options.Patience!.Value - context.Terminal.Time.GetElapsedTime(started);
-            var share = at + 1 < nodes.Count ? left / 2 : left;
+            var hasNextNode = at + 1 < nodes.Count;
+            var share = hasNextNode ? left / 2 : left;
             var attemptOptions = options with { Patience = share > _minAttemptTime ? share : _minAttemptTime };
             var progress = new BackupProgressLine(context.Terminal);
             try
@@ -227,7 +223,7 @@ internal sealed class BackupSave
             }
             catch (RaftClusterException failed)
                 when (!progress.HasStarted
-                    && at + 1 < nodes.Count
+                    && hasNextNode
                     && failed is ClusterUnavailableException or { Retryable: true }
                 )
             {
@@ -279,16 +275,26 @@ internal sealed class BackupSave
                     && (named is null || member.Id == named)
                     && silent.All(view => view.Id != member.Id)
                 )
-                .OrderBy(member =>
-                    member.Id == status.Leader?.Id ? 2
-                    : member.Role == "learner" ? 1
-                    : 0
-                )
+                .OrderBy(member => RankOf(member, status.Leader?.Id))
                 .ThenBy(member => member.Lag ?? 0)
                 .ThenBy(member => member.Id, StringComparer.Ordinal),
         ];
     }
 
+    private static int RankOf(MemberInfo member, string? leader)
+    {
+        if (member.Id == leader)
+        {
+            return 2;
+        }
+
+        return member.Role == "learner" ? 1 : 0;
+    }
+
+    /// <summary>
+    /// Reads <c>--since</c>, which is a revision or the file of the backup to extend. Only a file gives a
+    /// <paramref name="baseBackup"/>. Without the option, all results are null.
+    /// </summary>
     private bool TryReadSince(CommandContext context, out long? since, out BackupInfo? baseBackup, out string? error)
     {
         since = null;
@@ -319,6 +325,7 @@ internal sealed class BackupSave
         }
     }
 
+    /// <summary>Why an increment does not extend its base, which is of another history; null if it does.</summary>
     private static string? Mismatch(BackupInfo made, BackupInfo? baseBackup) =>
         baseBackup is null || (baseBackup.ClusterId == made.ClusterId && baseBackup.Epoch == made.Epoch)
             ? null

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
@@ -120,35 +121,49 @@ internal static class ImportCommand
                         parsed.GetValue(skip)
                     );
                     var name = InputFile.Named(parsed.GetRequiredValue(file)!);
-                    if (name == "-" && terminal.IsTyped)
-                    {
-                        await terminal.Error.WriteLineAsync("Type the rows; Ctrl-D on a line of its own ends them.");
-                    }
-
-                    await using var source =
-                        name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-                    // A file that can be read twice is validated first, which also counts its rows. A pipe is written
-                    // as it arrives, and its total stays unknown.
-                    long? total = null;
-                    if (name != "-" && source.CanSeek)
-                    {
-                        total = await new ProgressLine(terminal).WhileAsync(
-                            Task.Run(() => CheckAsync(source, parsed.GetValue(format), plan, context.Cancellation)),
-                            static () => "checking the file"
-                        );
-                        source.Position = 0;
-                    }
-
-                    await using var text = await InputText.Utf8Async(source, context.Cancellation);
-                    return await new ImportRun(context, client, plan, total).WriteAsync(
-                        new ImportReader(text, parsed.GetValue(format)),
-                        Concurrency
-                    );
+                    return await ImportFileAsync(context, client, name, parsed.GetValue(format), plan);
                 },
                 static options => options with { GatherWrites = true }
             )
         );
         return command;
+    }
+
+    /// <summary>Imports a file, or standard input for <c>-</c>. A null format is detected from the rows.</summary>
+    private static async Task<int> ImportFileAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string name,
+        ImportFormat? format,
+        ImportPlan plan
+    )
+    {
+        var terminal = context.Terminal;
+        var isStandardInput = name == "-";
+        if (isStandardInput && terminal.IsTyped)
+        {
+            await terminal.Error.WriteLineAsync("Type the rows; Ctrl-D on a line of its own ends them.");
+        }
+
+        await using var source = isStandardInput ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
+
+        // A file that can be read twice is validated first, which also counts its rows. A pipe is written as it
+        // arrives, and its total stays unknown.
+        long? total = null;
+        if (!isStandardInput && source.CanSeek)
+        {
+            total = await new ProgressLine(terminal).WhileAsync(
+                Task.Run(() => CheckAsync(source, format, plan, context.Cancellation)),
+                static () => "checking the file"
+            );
+            source.Position = 0;
+        }
+
+        await using var text = await InputText.Utf8Async(source, context.Cancellation);
+        return await new ImportRun(context, client, plan, total).WriteAsync(
+            new ImportReader(text, format),
+            Concurrency
+        );
     }
 
     /// <summary>Validates the entire file before anything is written.</summary>

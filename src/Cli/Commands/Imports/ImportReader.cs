@@ -40,30 +40,29 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         var isDecided = false;
         await foreach (var record in _records.ReadAsync(cancellation))
         {
-            if (!isDecided)
+            if (isDecided)
             {
-                _detector.Observe(record);
-                uncertain.Add(record);
-                if (uncertain.Count == MaxUncertain)
-                {
-                    _detector.Decide();
-                    isDecided = true;
-                }
-                else if (!_detector.IsCertain)
-                {
-                    continue;
-                }
+                yield return Read(record);
+                continue;
+            }
 
+            _detector.Observe(record);
+            uncertain.Add(record);
+            if (uncertain.Count == MaxUncertain)
+            {
+                _detector.Decide();
+                isDecided = true;
+            }
+
+            if (isDecided || _detector.IsCertain)
+            {
                 foreach (var buffered in uncertain)
                 {
                     yield return Read(buffered);
                 }
 
                 uncertain.Clear();
-                continue;
             }
-
-            yield return Read(record);
         }
 
         if (uncertain.Count > 0)
@@ -76,6 +75,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         }
     }
 
+    /// <summary>Converts a record to a row. An invalid one gets an <c>Error</c>, so that it can be skipped.</summary>
     private ImportedRow Read(JsonRecord record)
     {
         var format = _detector.Of(record);
@@ -133,6 +133,12 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         }
 
         imported = imported with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
+        return WithRaftctlValue(imported, row);
+    }
+
+    /// <summary>Adds the value: bytes in <c>value64</c>, or else text or a table's row in <c>value</c>.</summary>
+    private static ImportedRow WithRaftctlValue(ImportedRow imported, JsonElement row)
+    {
         if (row.TryGetProperty("value64", out _))
         {
             return Bytes(row, "value64") is { } bytes

@@ -6,66 +6,11 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The parameters of an import from a file.</summary>
-/// <param name="Table">The table that the rows go to; null for kv.</param>
-/// <param name="Prefix">Only rows whose key has this prefix are imported.</param>
-/// <param name="To">The prefix that replaces it; null keeps it.</param>
-/// <param name="KeepsExisting">Whether existing rows are left unchanged.</param>
-/// <param name="WithLeased">Whether rows that had a lease are imported as permanent rows.</param>
-/// <param name="SkipsRejected">Whether rows that can't be written are named and left out.</param>
-internal sealed record ImportPlan(
-    string? Table,
-    string Prefix,
-    string? To,
-    bool KeepsExisting,
-    bool WithLeased,
-    bool SkipsRejected
-)
-{
-    /// <summary>The maximum time to live that nodes accept.</summary>
-    private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
-
-    internal bool HasColumns => Table is not null and not "kv";
-
-    /// <summary>
-    /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it: none at all,
-    /// or more than nodes accept. The comparison is negated so that a missing time counts too.
-    /// </summary>
-    internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= _maxTtl);
-
-    /// <summary>Returns a row's time to live; null for no expiry.</summary>
-    /// <remarks>
-    /// A listed row is one that raftctl or a node has exported. A node whose clock is behind may list slightly more
-    /// than the maximum TTL, so that is capped.
-    /// </remarks>
-    internal TimeSpan? TimeToLiveOf(ImportedRow row)
-    {
-        if (row.IsLeased && WithLeased)
-        {
-            return null;
-        }
-
-        return row.IsListed && row.TimeLeft > _maxTtl ? _maxTtl : row.TimeLeft;
-    }
-
-    /// <summary>Validates a row. Returns the error, or null.</summary>
-    internal string? Validate(ImportedRow row) =>
-        row.Error
-        ?? (
-            row.IsObject && !HasColumns ? "it has columns: --table says which table it goes to"
-            : !row.IsObject && HasColumns ? $"it has no columns, and so can't go to the table {Table}"
-            : row.Key.Length == 0 ? "its key is empty"
-            : null
-        );
-
-    /// <summary>Whether a row matches the prefix. A row with an unreadable key counts as matching.</summary>
-    internal bool Matches(ImportedRow row) =>
-        row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
-
-    internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
-}
-
-/// <summary>Runs one import and counts its results. The total number of rows is known only for a file.</summary>
+/// <summary>
+/// Runs one import from a file or a pipe, and counts its results. One loop reads and filters the rows, and many writes
+/// run concurrently. The first failure ends the import, unless it concerns one row and the plan skips such rows. The
+/// total number of rows, for the progress line, is known only for a file.
+/// </summary>
 internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
 {
     /// <summary>The minimum time to live that nodes accept.</summary>
@@ -78,7 +23,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private readonly ConcurrentDictionary<string, Task> _inFlight = new(StringComparer.Ordinal);
 
     // Counts of rows. The expiring ones were written with a TTL, the expired ones were skipped because too little of it
-    // was left, the unknown ones may have been written, and the flagged ones had Consul's flags.
+    // was left, and the unknown ones may have been written.
     private long _tried;
     private long _written;
     private long _alreadyExisting;
@@ -88,10 +33,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _rejected;
     private long _unknown;
     private long _writtenButNotReplicated;
-    private long _flagged;
+    private long _withConsulFlags;
 
     // The failure that ends the import, with its row; null while there is none.
-    private volatile Stop? _stop;
+    private volatile FatalFailure? _fatal;
 
     /// <summary>Writes the rows and prints a summary.</summary>
     internal async Task<int> WriteAsync(ImportReader reader, int concurrency)
@@ -112,7 +57,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
 
         _progress.End(Progress);
-        if ((_stop?.Failure ?? broken) is { } failure)
+        if ((_fatal?.Failure ?? broken) is { } failure)
         {
             await context.Terminal.Error.WriteLineAsync(DescribeStop(failure));
             System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure);
@@ -143,7 +88,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     {
         await foreach (var row in reader.ReadAsync(cancellation))
         {
-            if (_stop is not null)
+            if (_fatal is not null)
             {
                 yield break;
             }
@@ -177,7 +122,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 await earlier;
             }
 
-            _flagged += row.HasFlags ? 1 : 0;
+            _withConsulFlags += row.HasFlags ? 1 : 0;
             var writing = new PendingWrite(
                 row,
                 key,
@@ -192,7 +137,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     {
         try
         {
-            if (_stop is null)
+            if (_fatal is null)
             {
                 await TryAsync(write);
                 _ = Interlocked.Increment(ref _tried);
@@ -218,7 +163,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         var left = plan.TimeToLiveOf(row);
         try
         {
-            var result = await _writer.PutAsync(write.Key, row, () => _stop is not null);
+            var result = await _writer.PutAsync(write.Key, row, () => _fatal is not null);
             if (result is PutResult.Refused)
             {
                 // The only condition of an import is that of --keep-existing, so the row exists.
@@ -249,7 +194,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 _ = Interlocked.Increment(ref _unknown);
             }
 
-            _stop ??= new Stop(row, failed);
+            _fatal ??= new FatalFailure(row, failed);
         }
     }
 
@@ -273,7 +218,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     {
         if (!plan.SkipsRejected)
         {
-            _stop ??= new Stop(row, why);
+            _fatal ??= new FatalFailure(row, why);
             return;
         }
 
@@ -291,7 +236,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}."
         );
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
-        return _stop is not { } stop || failure is OperationCanceledException
+        return _fatal is not { } stop || failure is OperationCanceledException
             ? others
             : $"{DescribeRow(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
     }
@@ -351,12 +296,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             );
         }
 
-        if (_flagged > 0)
+        if (_withConsulFlags > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{_flagged} rows had flags of Consul's; rows here have none, so these are gone."
+                    $"{_withConsulFlags} rows had flags of Consul's; rows here have none, so these are gone."
                 )
             );
         }
@@ -381,7 +326,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             _ => "raftctl's rows (keys and values as text)",
         };
 
-    private sealed record Stop(ImportedRow Row, Exception Failure);
+    private sealed record FatalFailure(ImportedRow Row, Exception Failure);
 
     /// <summary>A row to write under a key. <c>End</c> completes when its write is over, whatever the result.</summary>
     private readonly record struct PendingWrite(ImportedRow Row, string Key, TaskCompletionSource End);

@@ -4,9 +4,13 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The commands that control how a table is shared between sites: <c>share</c>, <c>unshare</c>, <c>join</c> and
-/// <c>home</c>.
+/// The commands of <c>raftctl table</c> that control how a table is shared between sites: <c>share</c>,
+/// <c>unshare</c>, <c>join</c> and <c>home</c>. A table's definition lists its sites, so sharing is a change of that.
 /// </summary>
+/// <remarks>
+/// A column's merge rule (sum, set or map) applies in a shared table only with the conflict rule <c>merge</c>. Sharing
+/// under another rule, and unsharing, remove the merge rules, and the commands warn of that.
+/// </remarks>
 internal static class ShareCommand
 {
     internal static Command Share(Terminal terminal, GlobalOptions globals)
@@ -52,62 +56,78 @@ internal static class ShareCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                async (context, client) =>
-                {
-                    var sites = await client.Sites.ListAsync(context.Cancellation);
-                    var others = context
-                        .Parsed.GetRequiredValue(with)
-                        .SelectMany(static site =>
-                            site.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-                        )
-                        .ToList();
-                    var unknown = others.Find(site => sites.Items.All(known => known.Name != site));
-                    if (sites.Name is null || unknown is not null)
-                    {
-                        return context.Fail(
-                            ExitCodes.Rejected,
-                            "no-site",
-                            sites.Name is null
-                                ? "this cluster has no name among sites"
-                                : $"there is no site '{unknown}'",
-                            "Link the clusters first: raftctl site add us http://us1:8001"
-                        );
-                    }
-
-                    var table = context.Parsed.GetRequiredValue(name);
-                    var specifiedHomes = context.Parsed.GetValue(homes) ?? [];
-                    var rule =
-                        context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
-                    var before = await FindAsync(client, table, context.Cancellation);
-                    // A table that is not shared yet (Sites is null) may have rows that another site has too. They are
-                    // then merged: their sums add up, and other values may lose. With --add-sums the user accepts that.
-                    var mayCollide =
-                        before is { Sites: null }
-                        && !context.Parsed.GetValue(addSums)
-                        && await HasRowsAsync(client, table, context.Cancellation);
-                    var sharing = new Sharing(table, before, rule, mayCollide);
-                    if (RejectSums(context, sharing) is { } rejected)
-                    {
-                        return rejected;
-                    }
-
-                    var code = await ChangeAsync(
+                (context, client) =>
+                    ShareAsync(
                         context,
                         client,
-                        table,
-                        found => SharedDefinition(found, sharing, sites.Name, others, specifiedHomes)
-                    );
-                    if (code == ExitCodes.Ok)
-                    {
-                        await WarnAsync(terminal, sharing);
-                    }
-
-                    return code;
-                }
+                        new ShareRequest(
+                            context.Parsed.GetRequiredValue(name),
+                            SplitAtCommas(context.Parsed.GetRequiredValue(with)),
+                            context.Parsed.GetValue(conflicts),
+                            context.Parsed.GetValue(homes) ?? [],
+                            context.Parsed.GetValue(addSums)
+                        )
+                    )
             )
         );
         return command;
     }
+
+    /// <summary>Checks the sites and the table's rows, changes the definition, and warns of side effects.</summary>
+    private static async Task<int> ShareAsync(CommandContext context, RaftClusterClient client, ShareRequest request)
+    {
+        var sites = await client.Sites.ListAsync(context.Cancellation);
+        if (sites.Name is not { } localSite)
+        {
+            return FailWithoutLink(context, "this cluster has no name among sites");
+        }
+
+        if (request.Sites.Find(name => sites.Items.All(linked => linked.Name != name)) is { } unlinked)
+        {
+            return FailWithoutLink(context, $"there is no site '{unlinked}'");
+        }
+
+        // A table that is not shared yet may have rows that another site has too. They are then merged: their sums add
+        // up, and other values may lose. With --add-sums the user accepts that.
+        var table = request.Table;
+        var before = await FindAsync(client, table, context.Cancellation);
+        var existsUnshared = before is { Sites: null };
+        var mayCollide = existsUnshared && !request.AddsSums && await HasRowsAsync(client, table, context.Cancellation);
+        var rule = request.Rule ?? (request.Homes.Length > 0 ? ConflictRule.Home : null);
+        var sharing = new Sharing(table, before, rule, mayCollide);
+        if (RejectSums(context, sharing) is { } rejected)
+        {
+            return rejected;
+        }
+
+        var code = await ChangeAsync(
+            context,
+            client,
+            table,
+            found => SharedDefinition(found, sharing, localSite, request.Sites, request.Homes)
+        );
+        if (code == ExitCodes.Ok)
+        {
+            await WarnAsync(context.Terminal, sharing);
+        }
+
+        return code;
+    }
+
+    private static int FailWithoutLink(CommandContext context, string message) =>
+        context.Fail(
+            ExitCodes.Rejected,
+            "no-site",
+            message,
+            "Link the clusters first: raftctl site add us http://us1:8001"
+        );
+
+    private static List<string> SplitAtCommas(string[] words) =>
+        [
+            .. words.SelectMany(static word =>
+                word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            ),
+        ];
 
     internal static Command Unshare(Terminal terminal, GlobalOptions globals)
     {
@@ -357,6 +377,15 @@ internal static class ShareCommand
     }
 
     private static Argument<string> Table() => new("table") { Description = "The table's name." };
+
+    /// <summary>The command line of <c>table share</c>. <c>Rule</c> is null without <c>--conflicts</c>.</summary>
+    private sealed record ShareRequest(
+        string Table,
+        List<string> Sites,
+        ConflictRule? Rule,
+        string[] Homes,
+        bool AddsSums
+    );
 
     /// <summary>What <c>table share</c> has found out before it changes the table.</summary>
     /// <param name="Table">The table's name.</param>

@@ -227,18 +227,28 @@ internal static class SiteAddCommand
         return CheckNameClash(context, localSites, remoteSites) ?? CheckNameClash(context, remoteSites, localSites);
     }
 
-    // Fails if "one" is already linked with a different cluster that has the name of "other". The lineage is a site's
-    // first id. It is null for a site that has not responded yet, which counts as the same cluster.
-    private static int? CheckNameClash(CommandContext context, SiteList one, SiteList other) =>
-        one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
-            ? context.Fail(
-                ExitCodes.Rejected,
-                "same-name",
-                $"{one.Name} is linked with another cluster that is called {other.Name}",
-                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: "
-                    + $"raftctl site remove {other.Name}"
-            )
-            : null;
+    /// <summary>
+    /// Fails if a site is already linked with a different cluster that has the newcomer's name. The lineage, a site's
+    /// first id, tells them apart. A link that has had no response knows none yet, and counts as the same cluster.
+    /// </summary>
+    private static int? CheckNameClash(CommandContext context, SiteList site, SiteList newcomer)
+    {
+        var hasClash = site.Items.Any(linked =>
+            linked.Name == newcomer.Name && linked.Lineage is not null && linked.Lineage != newcomer.Lineage
+        );
+        if (!hasClash)
+        {
+            return null;
+        }
+
+        return context.Fail(
+            ExitCodes.Rejected,
+            "same-name",
+            $"{site.Name} is linked with another cluster that is called {newcomer.Name}",
+            $"Rename the new one. If it replaces a lost one, first run at {site.Name}: "
+                + $"raftctl site remove {newcomer.Name}"
+        );
+    }
 
     private static async Task<List<Uri>> MembersAsync(RaftClusterClient client, CancellationToken cancellation) =>
         [.. (await client.Members.ListAsync(cancellation)).Members.Select(static member => member.Url).OfType<Uri>()];

@@ -9,6 +9,10 @@ namespace RaftCluster.Cli;
 /// <summary>
 /// <c>raftctl site compare</c>: has the sites compare their shared rows and repair them, and waits for the result.
 /// </summary>
+/// <remarks>
+/// Each site looks for the rows that it lacks itself, so a comparison has two results: <c>Here</c> and <c>There</c>.
+/// Comparisons are numbered by round. The command requests one, and polls until both results are of that round.
+/// </remarks>
 internal static class SiteCompareCommand
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(250);
@@ -129,41 +133,58 @@ internal static class SiteCompareCommand
         CancellationToken cancellation
     )
     {
-        // Comparisons are numbered by round. Poll until both sites have finished the requested round, or only this site
-        // if the other is too old to take part.
         var round = await client.Sites.CompareAsync(name, cancellation);
-        for (var lastProgressAt = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))
+        var lastProgressAt = Stopwatch.GetTimestamp();
+        while (true)
         {
             var sites = await client.Sites.ListAsync(cancellation);
-            if (sites.Items.FirstOrDefault(site => site.Name == name) is not { Comparison: { } now } site)
+            if (sites.Items.FirstOrDefault(site => site.Name == name) is not { Comparison: { } comparison } link)
             {
                 return ($"{name}: not compared, its link was removed", ExitCodes.NotFound);
             }
 
-            if (now.Here?.Round >= round && (!now.IsMutual || now.There?.Round >= round))
+            if (HasFinished(comparison, round))
             {
-                var isSame = now.Differing == 0 && Skipped(now).Count == 0;
-                return (LineOf(name, now), isSame ? ExitCodes.Ok : ExitCodes.ReplicasDiffer);
+                var isSame = comparison.Differing == 0 && Skipped(comparison).Count == 0;
+                return (LineOf(name, comparison), isSame ? ExitCodes.Ok : ExitCodes.ReplicasDiffer);
             }
 
-            if (now.Round < round)
+            if (comparison.Round < round)
             {
                 // The leader changed before it had recorded the request.
                 round = await client.Sites.CompareAsync(name, cancellation);
             }
 
-            // This site has all of the other site's changes, and copies no table, yet has seen no start there. That, or
-            // a link that waits (Waits has the reason), counts as a stall, and ends the command after the timeout.
-            var isNotStartedThere = now.IsMutual && now.RoundThere < round && site is { Behind: 0, Copying: null };
-            if (site.Waits is null && !isNotStartedThere)
+            if (StallOf(link, comparison, round) is not { } why)
             {
                 lastProgressAt = Stopwatch.GetTimestamp();
             }
             else if (Stopwatch.GetElapsedTime(lastProgressAt) > _timeout)
             {
-                var why = site.Waits ?? WhyNotBegun(site.Backlog);
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);
             }
+
+            await Task.Delay(_pollInterval, cancellation);
         }
+    }
+
+    /// <summary>
+    /// Whether both sites have finished a round, or only this site if the other's version is too old to take part.
+    /// </summary>
+    private static bool HasFinished(SiteComparison comparison, long round) =>
+        comparison.Here?.Round >= round && (!comparison.IsMutual || comparison.There?.Round >= round);
+
+    /// <summary>Why a comparison makes no progress; null if it does.</summary>
+    private static string? StallOf(SiteInfo link, SiteComparison comparison, long round)
+    {
+        if (link.Waits is { } reason)
+        {
+            return reason;
+        }
+
+        // While this site still catches up or copies a table, it may just not have seen the other site's start yet.
+        var isUpToDate = link is { Behind: 0, Copying: null };
+        var isNotStartedThere = comparison.IsMutual && comparison.RoundThere < round;
+        return isUpToDate && isNotStartedThere ? WhyNotBegun(link.Backlog) : null;
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 
@@ -103,23 +104,8 @@ internal static class SubscriptionCreateCommand
             command,
             async (context, subscription) =>
             {
-                var definition = context.Parsed.GetValue(file) is { } source
-                    ? JsonNode
-                        .Parse(
-                            await InputValue.ReadObjectFileAsync(
-                                terminal,
-                                source,
-                                "The definition",
-                                context.Cancellation
-                            ),
-                            documentOptions: new()
-                            {
-                                AllowTrailingCommas = true,
-                                CommentHandling = System.Text.Json.JsonCommentHandling.Skip,
-                            }
-                        )!
-                        .AsObject()
-                    : [];
+                var source = context.Parsed.GetValue(file);
+                var definition = source is null ? [] : await ReadDefinitionAsync(context, source);
                 foreach (var (line, option) in _options.Zip(options))
                 {
                     if (context.Parsed.GetResult(option) is { Tokens.Count: > 0 } given)
@@ -129,35 +115,71 @@ internal static class SubscriptionCreateCommand
                     }
                 }
 
-                // The subscription exists. Repeating its definition is a harmless retry, but a change needs
-                // --or-change.
-                if (await subscription.GetAsync(context.Cancellation) is { } status)
-                {
-                    var stored = JsonNode.Parse(status.Json)!["definition"]!.AsObject();
-                    var changed = DefinitionJson.Differences(stored, definition);
-                    if (changed.Count > 0 && !context.Parsed.GetValue(change))
-                    {
-                        return context.Fail(
-                            ExitCodes.PreconditionFailed,
-                            "precondition-failed",
-                            $"subscription '{status.Name}' is there already, "
-                                + $"and differs in {string.Join(", ", changed)}",
-                            "Add --or-change to change it. That keeps what the options do not specify."
-                        );
-                    }
-
-                    // A complete definition replaces the stored one. Options alone change only what they specify.
-                    if (context.Parsed.GetValue(file) is null)
-                    {
-                        definition = DefinitionJson.Merge(stored, definition);
-                    }
-                }
-
-                var json = Encoding.UTF8.GetBytes(definition.ToJsonString());
-                await ReportAsync(context, await subscription.DefineAsync(json, context.Cancellation));
-                return ExitCodes.Ok;
+                return await DefineAsync(
+                    context,
+                    subscription,
+                    definition,
+                    isComplete: source is not null,
+                    mayChange: context.Parsed.GetValue(change)
+                );
             }
         );
+    }
+
+    private static async Task<JsonObject> ReadDefinitionAsync(CommandContext context, string source)
+    {
+        var json = await InputValue.ReadObjectFileAsync(
+            context.Terminal,
+            source,
+            "The definition",
+            context.Cancellation
+        );
+        var lenient = new JsonDocumentOptions
+        {
+            AllowTrailingCommas = true,
+            CommentHandling = JsonCommentHandling.Skip,
+        };
+        return JsonNode.Parse(json, documentOptions: lenient)!.AsObject();
+    }
+
+    /// <summary>Creates the subscription, or changes an existing one, and returns the exit code.</summary>
+    /// <param name="context">The command.</param>
+    /// <param name="subscription">The subscription.</param>
+    /// <param name="definition">What the command line specifies.</param>
+    /// <param name="isComplete">Whether that replaces the stored definition, instead of changing parts of it.</param>
+    /// <param name="mayChange">Whether <c>--or-change</c> was specified.</param>
+    private static async Task<int> DefineAsync(
+        CommandContext context,
+        SubscriptionClient subscription,
+        JsonObject definition,
+        bool isComplete,
+        bool mayChange
+    )
+    {
+        if (await subscription.GetAsync(context.Cancellation) is { } existing)
+        {
+            // Repeating the stored definition is a harmless retry, but a change needs --or-change.
+            var stored = JsonNode.Parse(existing.Json)!["definition"]!.AsObject();
+            var changed = DefinitionJson.Differences(stored, definition);
+            if (changed.Count > 0 && !mayChange)
+            {
+                return context.Fail(
+                    ExitCodes.PreconditionFailed,
+                    "precondition-failed",
+                    $"subscription '{existing.Name}' is there already, and differs in {string.Join(", ", changed)}",
+                    "Add --or-change to change it. That keeps what the options do not specify."
+                );
+            }
+
+            if (!isComplete)
+            {
+                definition = DefinitionJson.Merge(stored, definition);
+            }
+        }
+
+        var json = Encoding.UTF8.GetBytes(definition.ToJsonString());
+        await ReportAsync(context, await subscription.DefineAsync(json, context.Cancellation));
+        return ExitCodes.Ok;
     }
 
     /// <summary>Sets a property, which may be nested one level, as <c>push.url</c> is.</summary>

@@ -4,6 +4,11 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>Removes a member, and waits while its partitions of placed tables move to the others.</summary>
+/// <remarks>
+/// A removal has three stages: the leader sets the member's weight to 0, its partitions move, and it hands off its last
+/// rows. Only then does the request succeed. That can take longer than a call's timeout, so this repeats the request,
+/// and polls the tables' placement to show the progress and to notice when there is none.
+/// </remarks>
 internal sealed class MemberRemoval(CommandContext context, RaftClusterClient client, string id)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
@@ -91,16 +96,9 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             {
                 return await removing;
             }
-            catch (RaftClusterException failed)
-                when (!context.IsTimeoutSpecified
-                    && failed
-                        is OutcomeUnknownException
-                            or ClusterUnavailableException
-                            or { Code: "change-in-progress" }
-                )
+            catch (RaftClusterException failed) when (!context.IsTimeoutSpecified && MayBeUnderWay(failed))
             {
-                // The leader rejects the removal until the member has handed off its rows, and the client retries until
-                // its timeout. Its last attempt may end in any of these ways. Start over unless the moves are stuck.
+                // Start over unless the moves are stuck.
                 await PollAsync();
                 if (_progress is not { } now || now.IsStuckSince(before))
                 {
@@ -109,6 +107,13 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             }
         }
     }
+
+    /// <summary>
+    /// Whether a failure may only mean that the removal needs more time. The leader rejects it until the member has
+    /// handed off its rows, and the client retries until its timeout. Its last attempt may end in any of these ways.
+    /// </summary>
+    private static bool MayBeUnderWay(RaftClusterException failed) =>
+        failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" };
 
     private async Task PollAsync()
     {

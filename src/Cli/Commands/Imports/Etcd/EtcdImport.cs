@@ -10,6 +10,10 @@ namespace RaftCluster.Cli;
 /// rows, follows etcd's changes, and reports when both are equal. If it misses a change, it starts another pass. The
 /// source is etcd, and the target is this cluster.
 /// </summary>
+/// <remarks>
+/// <see cref="EtcdTransfer"/> copies the rows and replays the changes that an <see cref="EtcdWatch"/> delivers. This
+/// class decides what runs when. The operator stops etcd's clients, presses Ctrl-C, and waits for the last report.
+/// </remarks>
 internal sealed class EtcdImport
 {
     /// <summary>
@@ -19,7 +23,7 @@ internal sealed class EtcdImport
     private const long RevisionStep = 1_000_000;
 
     /// <summary>After this many row count mismatches, another client must be writing to the target.</summary>
-    private const int MaxDifferences = 3;
+    private const int MaxCountMismatches = 3;
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(1);
@@ -34,12 +38,16 @@ internal sealed class EtcdImport
     private readonly EtcdWriter _writer;
     private readonly EtcdTransfer _transfer;
     private readonly ProgressLine _progress;
+
+    // The keys of the rows that the target has rejected in this pass, and that are skipped.
     private readonly HashSet<ByteString> _rejected = [];
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeLimit;
     private long _rowsInSource;
     private long _raisedRevision;
-    private int _differences;
+    private int _countMismatches;
+
+    // The timestamp of the last JSON report (0 for none), and the etcd revision of the last one that said "equal".
     private long _reportedAt;
     private long _reportedRevision;
     private bool _wasEqual;
@@ -77,6 +85,7 @@ internal sealed class EtcdImport
     /// </summary>
     internal async Task<int> RunAsync()
     {
+        // Hurry is cancelled by a second Ctrl-C, which always aborts.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_context.Terminal.Hurry);
         // During the initial copy, an interrupt aborts. Afterwards it means: finish once both are equal.
         await using var interruption = _context.Cancellation.Register(() =>
@@ -102,20 +111,13 @@ internal sealed class EtcdImport
             }
 
             await RaiseAsync(inSource.Revision, stop.Token);
-            await (_users?.CopyAsync(stop.Token) ?? Task.CompletedTask);
-            renewing = _leases.RenewLoopAsync(renewalStop.Token);
-            while (true)
+            if (_users is not null)
             {
-                try
-                {
-                    return await RunPassAsync(stop.Token);
-                }
-                catch (ResyncRequiredException missed)
-                {
-                    _progress.End();
-                    await _context.Terminal.Error.WriteLineAsync($"All rows are compared again: {missed.Message}.");
-                }
+                await _users.CopyAsync(stop.Token);
             }
+
+            renewing = _leases.RenewLoopAsync(renewalStop.Token);
+            return await RunPassesAsync(stop.Token);
         }
         catch (Exception failed) when (stop.IsCancellationRequested && failed is not EtcdException)
         {
@@ -143,6 +145,23 @@ internal sealed class EtcdImport
         _ = await _client.RaiseRevisionAsync(_raisedRevision, stop);
     }
 
+    /// <summary>Runs passes until one ends without having missed a change.</summary>
+    private async Task<int> RunPassesAsync(CancellationToken stop)
+    {
+        while (true)
+        {
+            try
+            {
+                return await RunPassAsync(stop);
+            }
+            catch (ResyncRequiredException missed)
+            {
+                _progress.End();
+                await _context.Terminal.Error.WriteLineAsync($"All rows are compared again: {missed.Message}.");
+            }
+        }
+    }
+
     // One pass: start a watch at etcd's current revision, copy all leases and rows, then replay what the watch has
     // seen.
     private async Task<int> RunPassAsync(CancellationToken stop)
@@ -166,7 +185,7 @@ internal sealed class EtcdImport
     {
         var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var interruption = _context.Cancellation.Register(stopRequested.SetResult);
-        var isCounted = false;
+        var haveCountsMatched = false;
 
         // Both timestamps are 0 until their event has happened.
         var stopRequestedAt = 0L;
@@ -187,61 +206,77 @@ internal sealed class EtcdImport
                 leasesCopiedAt = _time.GetTimestamp();
             }
 
-            // Replay until the watch has no more changes. Reached is then the etcd revision up to which all is copied.
-            while (await _transfer.ReplayChangesAsync(watch, stop)) { }
-
+            await ReplayBufferedAsync(watch, stop);
             ThrowIfOutOfSync(startedAt, lostLeasesAtStart);
-            // Keep the target's revision well ahead of etcd's.
-            if (revision > _raisedRevision - (RevisionStep / 2))
-            {
-                await RaiseAsync(revision, stop);
-            }
+            await KeepRevisionAheadAsync(revision, stop);
 
             // Equal means: all changes are replayed, no write is in doubt, and the row counts have matched once.
             var hasCaughtUp = _transfer.Reached >= revision && !_target.HasWriteInDoubt;
-            if (hasCaughtUp && (isCounted || await CompareCountsAsync(stop)))
+            if (hasCaughtUp && (haveCountsMatched || await CompareCountsAsync(stop)))
             {
-                isCounted = true;
+                haveCountsMatched = true;
                 if (isLast)
                 {
-                    // Give the leases' clients a full TTL to switch over.
-                    await _leases.RenewAsync(renewAll: true, stop);
+                    return await FinishAsync(stop);
                 }
 
-                await ReportEqualAsync(isLast);
-                if (isLast)
-                {
-                    return _rejected.Count > 0 ? ExitCodes.Rejected : ExitCodes.Ok;
-                }
+                await ReportEqualAsync(isLast: false);
             }
             else if (stopRequestedAt > 0 && _time.GetElapsedTime(stopRequestedAt) >= _timeLimit)
             {
-                throw new EtcdException(
-                    ExitCodes.Interrupted,
-                    "not-equal",
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"etcd is {revision - _transfer.Reached} revisions ahead, so both are not equal"
-                    ),
-                    "Programs that still write to etcd must stop first. Run the command again to resume."
-                );
+                throw NotEqual(revision);
             }
 
             var state = _transfer.Reached >= revision ? "equal" : "behind";
             _progress.Show(_ => $"{state, -7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
-            var pause = Task.Delay(_period, _time, stop);
-            // Wait for new changes, the end of the pause, or a request to stop. After that request its task is
-            // complete, and would make this loop spin, so the pause takes its place.
-            _ = await Task.WhenAny(
-                watch.Responses.WaitToReadAsync(stop).AsTask(),
-                pause,
-                stopRequestedAt > 0 ? pause : stopRequested.Task
-            );
-            if (watch.Responses.Completion.IsCompleted)
-            {
-                // The watch has ended. This throws its failure.
-                await watch.Responses.Completion;
-            }
+
+            // After a request to stop, its task is complete, and waiting for it would make this loop spin.
+            await WaitForChangesAsync(watch, stopRequestedAt > 0 ? null : stopRequested.Task, stop);
+        }
+    }
+
+    /// <summary>
+    /// Replays until the watch has no more changes. <c>Reached</c> is then the etcd revision up to which all is copied.
+    /// </summary>
+    private async Task ReplayBufferedAsync(EtcdWatch watch, CancellationToken stop)
+    {
+        while (await _transfer.ReplayChangesAsync(watch, stop)) { }
+    }
+
+    /// <summary>Raises the target's revision again when etcd's comes within half a step of it.</summary>
+    private Task KeepRevisionAheadAsync(long etcdRevision, CancellationToken stop) =>
+        etcdRevision > _raisedRevision - (RevisionStep / 2) ? RaiseAsync(etcdRevision, stop) : Task.CompletedTask;
+
+    /// <summary>Ends the import when both are equal, and returns the exit code.</summary>
+    private async Task<int> FinishAsync(CancellationToken stop)
+    {
+        // Give the leases' clients a full TTL to switch over.
+        await _leases.RenewAsync(renewAll: true, stop);
+        await ReportEqualAsync(isLast: true);
+        return _rejected.Count > 0 ? ExitCodes.Rejected : ExitCodes.Ok;
+    }
+
+    private EtcdException NotEqual(long etcdRevision) =>
+        new(
+            ExitCodes.Interrupted,
+            "not-equal",
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"etcd is {etcdRevision - _transfer.Reached} revisions ahead, so both are not equal"
+            ),
+            "Programs that still write to etcd must stop first. Run the command again to resume."
+        );
+
+    /// <summary>
+    /// Waits for new changes, for a request to stop, or at most one period. If the watch has ended, throws its failure.
+    /// </summary>
+    private async Task WaitForChangesAsync(EtcdWatch watch, Task? stopRequest, CancellationToken stop)
+    {
+        var pause = Task.Delay(_period, _time, stop);
+        _ = await Task.WhenAny(watch.Responses.WaitToReadAsync(stop).AsTask(), pause, stopRequest ?? pause);
+        if (watch.Responses.Completion.IsCompleted)
+        {
+            await watch.Responses.Completion;
         }
     }
 
@@ -281,7 +316,7 @@ internal sealed class EtcdImport
             CultureInfo.InvariantCulture,
             $"there are {inTarget} rows here, " + $"and {inSource} in etcd"
         );
-        throw ++_differences < MaxDifferences
+        throw ++_countMismatches < MaxCountMismatches
             ? new ResyncRequiredException(why)
             : new EtcdException(ExitCodes.Rejected, "others-write", $"{why}: is another client already writing here?");
     }

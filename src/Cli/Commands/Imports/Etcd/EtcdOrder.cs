@@ -7,6 +7,10 @@ namespace RaftCluster.Cli;
 /// Plans the writes so that the target's rows are created and last changed in the same order as in etcd, because etcd's
 /// locks and elections depend on that order. A row that was changed after its creation is written twice.
 /// </summary>
+/// <remarks>
+/// For example, etcd created a at revision 5 and b at 7, and changed a at 9. The steps are: create a, create b, change
+/// a. If an interrupted import has left only a in the target, the second step is missing, so the last two are written.
+/// </remarks>
 /// <param name="values">Buffers the values.</param>
 /// <param name="upTo">The revision of etcd after which a watch brings the changes.</param>
 internal sealed class EtcdOrder(EtcdValues values, long upTo)

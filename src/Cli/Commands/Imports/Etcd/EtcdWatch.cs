@@ -68,6 +68,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
     /// <summary>Buffers etcd's responses, and reconnects after transient failures, until the watch ends.</summary>
     private async Task ReadAsync(CancellationToken stop)
     {
+        // The timestamp of the first failure since the last response; null while the watch works.
         long? brokenSince = null;
         while (true)
         {
@@ -77,54 +78,18 @@ internal sealed class EtcdWatch : IAsyncDisposable
                     (invoker, options) => new Watch.WatchClient(invoker).Watch(options),
                     stop
                 );
-                await stream.RequestStream.WriteAsync(
-                    new WatchRequest
-                    {
-                        CreateRequest = new WatchCreateRequest
-                        {
-                            Key = EtcdRange.First,
-                            RangeEnd = EtcdRange.NoEnd,
-                            StartRevision = _next,
-                            // Lets etcd split a large revision. Each response but its last then has Fragment set.
-                            Fragment = true,
-                        },
-                    },
-                    stop
-                );
+                await stream.RequestStream.WriteAsync(RequestFrom(_next), stop);
                 while (await stream.ResponseStream.MoveNext(stop))
                 {
                     var response = stream.ResponseStream.Current;
                     brokenSince = null;
                     if (response.Canceled)
                     {
-                        _responses.Writer.Complete(
-                            response.CompactRevision > 0
-                                ? new ResyncRequiredException(
-                                    $"etcd compacted its history up to revision {response.CompactRevision} "
-                                        + $"before it was read"
-                                )
-                                : new EtcdException(
-                                    ExitCodes.Rejected,
-                                    "refused",
-                                    $"{_nodes.Name} ended the watch: {response.CancelReason}"
-                                )
-                        );
+                        _responses.Writer.Complete(CancellationOf(response));
                         return;
                     }
 
-                    // Responses without events, such as the watch's confirmation, are skipped.
-                    if (response.Events is [.., var last])
-                    {
-                        while (Volatile.Read(ref _bufferedBytes) > MaxBufferedBytes)
-                        {
-                            await Task.Delay(_pause, _time, stop);
-                        }
-
-                        _ = Interlocked.Add(ref _bufferedBytes, response.CalculateSize());
-                        await _responses.Writer.WriteAsync(response, stop);
-                        // A partly received revision is read again after a reconnect.
-                        _next = response.Fragment ? last.Kv.ModRevision : last.Kv.ModRevision + 1;
-                    }
+                    await BufferAsync(response, stop);
                 }
             }
             catch (Exception ended)
@@ -153,6 +118,52 @@ internal sealed class EtcdWatch : IAsyncDisposable
 
             await Task.Delay(_pause, _time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    private static WatchRequest RequestFrom(long revision) =>
+        new()
+        {
+            CreateRequest = new WatchCreateRequest
+            {
+                Key = EtcdRange.First,
+                RangeEnd = EtcdRange.NoEnd,
+                StartRevision = revision,
+                // Lets etcd split a large revision. Each response but its last then has Fragment set.
+                Fragment = true,
+            },
+        };
+
+    /// <summary>The error for a watch that etcd has cancelled. After a compaction, the import starts over.</summary>
+    private Exception CancellationOf(WatchResponse response) =>
+        response.CompactRevision > 0
+            ? new ResyncRequiredException(
+                $"etcd compacted its history up to revision {response.CompactRevision} before it was read"
+            )
+            : new EtcdException(
+                ExitCodes.Rejected,
+                "refused",
+                $"{_nodes.Name} ended the watch: {response.CancelReason}"
+            );
+
+    /// <summary>Adds a response to the buffer, once that has space, and moves the point of a reconnect on.</summary>
+    private async Task BufferAsync(WatchResponse response, CancellationToken stop)
+    {
+        // Responses without events, such as the watch's confirmation, are skipped.
+        if (response.Events is not [.., var last])
+        {
+            return;
+        }
+
+        while (Volatile.Read(ref _bufferedBytes) > MaxBufferedBytes)
+        {
+            await Task.Delay(_pause, _time, stop);
+        }
+
+        _ = Interlocked.Add(ref _bufferedBytes, response.CalculateSize());
+        await _responses.Writer.WriteAsync(response, stop);
+
+        // A partly received revision is read again after a reconnect.
+        _next = response.Fragment ? last.Kv.ModRevision : last.Kv.ModRevision + 1;
     }
 }
 

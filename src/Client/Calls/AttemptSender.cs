@@ -1,0 +1,139 @@
+using System.Net.Sockets;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Sends a call once, to one node, for the retry loop in <see cref="Dispatcher"/>. A failure of the network is a result
+/// and not an exception: <c>NotSent</c> if the request certainly never reached the node, and <c>Lost</c> if it may
+/// have. That difference decides whether a write can be sent again.
+/// </summary>
+internal sealed class AttemptSender(RaftClusterOptions options, Transport transport, NodeMonitor monitor)
+{
+    /// <summary>
+    /// A body above this size is sent with <c>Expect: 100-continue</c>, so that "too large" arrives as a response
+    /// instead of a broken connection.
+    /// </summary>
+    private const int ExpectContinueThreshold = 256 * 1024;
+
+    // The longest that one attempt asks a node to wait for a leader, a commit or fresh data (Raft-Wait).
+    private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Abandoning a write that can't be retried would make its outcome unknown, so such a write keeps waiting for a
+    /// silent node.
+    /// </summary>
+    internal static AttemptLimits LimitsOf(Call call, TimeSpan idle, TimeSpan total) =>
+        new(idle, total, AbandonsSilentNode: call.Kind is not CallKind.Write);
+
+    /// <summary>Sends one attempt, which may take up to <paramref name="limit"/> in all.</summary>
+    internal Task<Attempt> SendAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation) =>
+        SendAsync(call, endpoint, LimitsOf(call, limit, limit), cancellation);
+
+    /// <summary>Sends one attempt, and reads its whole response.</summary>
+    internal async Task<Attempt> SendAsync(
+        Call call,
+        Uri endpoint,
+        AttemptLimits limits,
+        CancellationToken cancellation
+    )
+    {
+        // A call with TargetWithin waits at the node, as for a lock, and is resent when its token is renewed.
+        var tokenWatch = call.TargetWithin is null ? null : transport.WatchToken();
+        using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation, tokenWatch);
+        var body = call.Body is { } bytes ? new TrackedContent(bytes, timer) : null;
+        try
+        {
+            using var request = Request(call, endpoint, body, limits);
+            using var response = await transport.SendAsync(request, endpoint, timer);
+            var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
+            return parsed with { SentAt = timer.StartedAt };
+        }
+        catch (OperationCanceledException stopped)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            if (timer.HasOldToken)
+            {
+                return new Attempt.Lost(timer.Reason, stopped) { HasOldToken = true };
+            }
+
+            // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
+            // sent.
+            return body is { HasStarted: false } && !options.Http2
+                ? new Attempt.NotSent("no connection in time" + ProxyHint(endpoint), stopped)
+                : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
+        }
+        catch (HttpRequestException failed) when (NeverSent(failed.HttpRequestError))
+        {
+            return new Attempt.NotSent(Reason(failed) + ProxyHint(endpoint), failed);
+        }
+        catch (SocketException failed)
+        {
+            // An unwrapped SocketException means that connecting failed, before anything was sent.
+            return new Attempt.NotSent(failed.Message + ProxyHint(endpoint), failed);
+        }
+        catch (Exception broken) when (broken is HttpRequestException or IOException)
+        {
+            return new Attempt.Lost($"the connection broke: {Reason(broken)}", broken);
+        }
+    }
+
+    private HttpRequestMessage Request(Call call, Uri endpoint, TrackedContent? body, AttemptLimits limits)
+    {
+        var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
+        var request = Requests.Message(options, call.Method, endpoint, target);
+        request.Content = body;
+        foreach (var (name, value) in call.Headers)
+        {
+            request.Headers.Put(name, value);
+        }
+
+        if (call.SendsWaitHeader)
+        {
+            // The node times out before the client does, so that its reason arrives.
+            var wait = limits.Idle * 0.8 < _maxWait ? limits.Idle * 0.8 : _maxWait;
+            request.Headers.Put("Raft-Wait", WireNames.Of(wait));
+        }
+
+        if (call.IdempotencyKey is { } key)
+        {
+            request.Headers.Put("Idempotency-Key", key);
+        }
+
+        if (Requests.RepeatOf(call, options.Time) is { } repeat)
+        {
+            request.Headers.Put("Idempotency-Repeat", repeat);
+        }
+
+        if (call.Session is { } token)
+        {
+            request.Headers.Put("Raft-Session", token);
+        }
+
+        if (call.ContentType is { } type)
+        {
+            body!.Headers.Put("Content-Type", type);
+        }
+
+        if (call.Body is { Length: > ExpectContinueThreshold })
+        {
+            request.Headers.ExpectContinue = true;
+        }
+
+        CallTrace.Propagate(request);
+        return request;
+    }
+
+    private string ProxyHint(Uri endpoint) => options.Handler is null ? OutsideProxy.ErrorHint(endpoint) : "";
+
+    private static bool NeverSent(HttpRequestError error) =>
+        error
+            is HttpRequestError.ConnectionError
+                or HttpRequestError.NameResolutionError
+                or HttpRequestError.SecureConnectionError
+                or HttpRequestError.ProxyTunnelError;
+
+    /// <summary>
+    /// The innermost message: "Connection refused" rather than "An error occurred while sending the request".
+    /// </summary>
+    private static string Reason(Exception failed) => failed.GetBaseException().Message;
+}

@@ -1,0 +1,97 @@
+using System.Net;
+using System.Text;
+using System.Text.Json.Nodes;
+
+namespace RaftCluster.Client;
+
+/// <content>
+/// The part of the client's API for tables that adds to an existing definition instead of replacing it. A node only
+/// replaces definitions, so the client reads the current one, merges, and writes the result back. <c>_requests</c>
+/// builds a call, and <c>_dispatcher</c> sends it with retries.
+/// </content>
+public partial class TableCatalog
+{
+    /// <summary>The maximum number of attempts when other clients change the definition concurrently.</summary>
+    private const int MaxTries = 20;
+
+    /// <summary>
+    /// Merges a definition into the table's, and retries if another client changes that meanwhile. With
+    /// <paramref name="onlyAdds"/>, the table keeps the settings for which the caller has other values.
+    /// </summary>
+    private async Task<DefineResult> MergeAsync(
+        string name,
+        ReadOnlyMemory<byte> definition,
+        WriteOptions? options,
+        bool onlyAdds,
+        CancellationToken cancellation
+    )
+    {
+        options ??= WriteOptions.Default;
+
+        // Merge only without a precondition, or with "exists". Any other one says which definition the caller expects,
+        // so the new one is sent as it is. So is one that can't be parsed, for the node to report the error.
+        var merges = options.When == Precondition.None || options.When == Precondition.Exists;
+        if (!merges || DefinitionMerge.Read(definition.Span) is not { } requested)
+        {
+            return await ReplaceAsync(name, definition, options, cancellation);
+        }
+
+        // The request depends on the current definition, so the caller's idempotency key can't identify it. The merge
+        // is idempotent anyway.
+        var writeOptions = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
+        for (var tries = 1; ; tries++)
+        {
+            var (found, revision) = await ReadDefinitionAsync(name, options.Patience, cancellation);
+            if (found is null && options.When == Precondition.Exists)
+            {
+                return new DefineResult.Refused(CurrentRevision: null);
+            }
+
+            // This is null if the table lacks nothing, so that no write is needed.
+            var merged = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
+
+            // The settings that the table will keep although the caller has other values, for the result to report.
+            var differing = DefinitionMerge.DifferingSettings(merged ?? found!, requested);
+            if (merged is null)
+            {
+                return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
+            }
+
+            // Write only if the definition is still the one that was read, or is still missing.
+            var unchanged = revision is { } read ? Precondition.AtRevision(read) : Precondition.Absent;
+            var json = Encoding.UTF8.GetBytes(merged.ToJsonString());
+            var result = await ReplaceAsync(name, json, writeOptions with { When = unchanged }, cancellation);
+            if (result is DefineResult.Defined defined)
+            {
+                return defined with { Kept = [.. differing.Union(defined.Kept)] };
+            }
+
+            // The precondition has failed: another client has changed the definition since the read.
+            if (tries == MaxTries)
+            {
+                return result;
+            }
+        }
+    }
+
+    /// <summary>Reads a table's current definition and its revision. Both are null if there is no such table.</summary>
+    private async Task<(JsonObject? Definition, long? Revision)> ReadDefinitionAsync(
+        string name,
+        TimeSpan? timeout,
+        CancellationToken cancellation
+    )
+    {
+        var options = new ReadOptions { Consistency = Consistency.Linearizable, Patience = timeout };
+        var call = _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", options);
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
+        {
+            return (null, null);
+        }
+
+        var found = JsonNode.Parse(response.Body) as JsonObject ?? throw Requests.Malformed("a table's definition");
+
+        // The revision is normally the ETag. For kv it is only in the body, and is missing before its first quota.
+        return (found, response.Headers.ETag ?? (long?)found["revision"]);
+    }
+}
