@@ -171,10 +171,7 @@ internal static partial class BenchCommand
                             Keys = parsed.GetValue(keys),
                             Repeats = parsed.GetValue(repeat),
                             Ceiling = !parsed.GetValue(noCeiling),
-                            Folder = Path.Combine(
-                                parsed.GetRequiredValue(folder),
-                                $"raftcluster-bench-{Environment.ProcessId}"
-                            ),
+                            Folder = DataFolderIn(parsed.GetRequiredValue(folder)),
                             Output = parsed.GetValue(output),
                             Program = parsed.GetValue(program),
                             Beside = parsed.GetValue(beside) ?? [],
@@ -261,7 +258,7 @@ internal static partial class BenchCommand
             {
                 using var run = new FeedsRun(
                     parsed.GetValue(program) ?? Repository.Node(),
-                    Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                    DataFolderIn(parsed.GetRequiredValue(folder))
                 );
                 return await OrOneLineAsync(
                     run.MeasureAsync(
@@ -296,10 +293,7 @@ internal static partial class BenchCommand
         };
 
     private static RecoveryRun Recovery(ParseResult parsed, Option<string> folder, Option<string?> program) =>
-        new(
-            parsed.GetValue(program) ?? Repository.Node(),
-            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
-        );
+        new(parsed.GetValue(program) ?? Repository.Node(), DataFolderIn(parsed.GetRequiredValue(folder)));
 
     private static Task<int> OrOneLineAsync(Task<int> run) => OrOneLineAsync(() => run);
 

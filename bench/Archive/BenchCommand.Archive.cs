@@ -27,7 +27,7 @@ internal static partial class BenchCommand
                 OrOneLineAsync(() =>
                     new ArchiveRun(
                         parsed.GetValue(program) ?? Repository.Node(),
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                        DataFolderIn(parsed.GetRequiredValue(folder))
                     )
                     {
                         Segments = parsed.GetValue(segments),

@@ -37,7 +37,7 @@ internal static partial class BenchCommand
                     new CostRun(
                         parsed.GetValue(program) ?? Repository.Node(),
                         parsed.GetRequiredValue(etcd),
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
+                        DataFolderIn(parsed.GetRequiredValue(folder)),
                         parsed.GetValue(rows) / CostClient.Batch * CostClient.Batch,
                         parsed.GetValue(scale) / 100.0
                     )

@@ -25,9 +25,7 @@ internal static partial class BenchCommand
             (parsed, stop) =>
                 OrOneLineAsync(async () =>
                 {
-                    var data = Directory.CreateDirectory(
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
-                    );
+                    var data = Directory.CreateDirectory(DataFolderIn(parsed.GetRequiredValue(folder)));
                     try
                     {
                         var run = new BacklogRun(parsed.GetValue(program) ?? Repository.Node(), data.FullName, stop);

@@ -33,11 +33,7 @@ internal static partial class BenchCommand
             (parsed, stop) =>
                 OrOneLineAsync(async () =>
                 {
-                    var data = Directory
-                        .CreateDirectory(
-                            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
-                        )
-                        .FullName;
+                    var data = Directory.CreateDirectory(DataFolderIn(parsed.GetRequiredValue(folder))).FullName;
                     try
                     {
                         var run = new DevicesRun(data, parsed.GetValue(writes), parsed.GetValue(rows), stop);

@@ -29,7 +29,7 @@ internal static partial class BenchCommand
                 OrOneLineAsync(() =>
                     new DocumentsRun(
                         parsed.GetValue(program) ?? Repository.Node(),
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
+                        DataFolderIn(parsed.GetRequiredValue(folder)),
                         new()
                         {
                             ["rate"] = parsed.GetValue(rate),

@@ -146,7 +146,7 @@ internal static partial class BenchCommand
         string[] nodeOptions
     )
     {
-        var data = Path.Combine(folder, $"raftcluster-bench-{Environment.ProcessId}");
+        var data = DataFolderIn(folder);
         return (
             () => new RaftServers(program ?? Repository.Node(), Path.Combine(data, "raft"), nodeOptions),
             () => new EtcdServers(etcd, Path.Combine(data, "etcd"), Dialects.EtcdGrpc),

@@ -85,10 +85,7 @@ internal static partial class BenchCommand
                             Repeats = parsed.GetValue(repeat),
                             Duration = parsed.GetValue(duration),
                             Output = parsed.GetValue(output),
-                            Folder = Path.Combine(
-                                parsed.GetRequiredValue(folder),
-                                $"raftcluster-bench-{Environment.ProcessId}"
-                            ),
+                            Folder = DataFolderIn(parsed.GetRequiredValue(folder)),
                             Program = parsed.GetValue(program) ?? Repository.Node(),
                         }
                     ).MeasureAsync(stop)

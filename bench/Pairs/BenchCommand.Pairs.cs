@@ -52,7 +52,7 @@ internal static partial class BenchCommand
                             parsed.GetValue(starts),
                             parsed.GetValue(keys),
                             parsed.GetValue(newest),
-                            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                            DataFolderIn(parsed.GetRequiredValue(folder))
                         )
                     ).MeasureAsync(stop)
                 )

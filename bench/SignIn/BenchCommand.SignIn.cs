@@ -24,7 +24,7 @@ internal static partial class BenchCommand
                 OrOneLineAsync(() =>
                     new SignInRun(
                         parsed.GetValue(program) ?? Repository.Node(),
-                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
+                        DataFolderIn(parsed.GetRequiredValue(folder)),
                         parsed.GetValue(gets)
                     ).MeasureAsync(parsed.GetValue(pairs), stop)
                 )

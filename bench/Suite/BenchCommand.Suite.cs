@@ -99,10 +99,7 @@ internal static partial class BenchCommand
                             Settle = TimeSpan.FromSeconds(isQuick ? 1 : 5),
                             Output = parsed.GetValue(output),
                             Against = parsed.GetValue(against),
-                            Folder = Path.Combine(
-                                parsed.GetRequiredValue(folder),
-                                $"raftcluster-bench-{Environment.ProcessId}"
-                            ),
+                            Folder = DataFolderIn(parsed.GetRequiredValue(folder)),
                             Program = parsed.GetValue(program) ?? Repository.Node(),
                             EtcdProgram = hasEtcd ? etcdProgram : null,
                         }
