@@ -112,8 +112,13 @@ internal sealed partial class PeerMember
 
     /// <summary>
     /// Sends a round's entries in chunks, each with its own timeout. It reports success only when all have arrived,
-    /// because the library treats the responses of a round as equal.
+    /// because the library takes any success to mean that the member has the round's last entry.
     /// </summary>
+    /// <remarks>
+    /// For example, a round has the entries 11 to 30, so <c>previousIndex</c> starts at 10. The member's log ends at 7,
+    /// and it rejects the first chunk. <c>previousIndex</c> moves back to 7. The member then stores the chunks 8 to 20
+    /// and 21 to 30, and the result is a success. A second rejection would have ended the round.
+    /// </remarks>
     private async Task<Result<ReplicationStatus>> SendEntriesAsync(
         long term,
         EntryRange range,
@@ -144,8 +149,9 @@ internal sealed partial class PeerMember
             var wereCompacted = entries.Count == 0 && first <= range.Last;
             if (wereCompacted)
             {
-                // The next round starts a snapshot. The library takes any result, even a rejection, as proof that the
-                // member follows this leader. Without such proof, throw instead.
+                // This round can't continue, and the next one starts a snapshot. The library takes any result, even a
+                // rejection, as proof that the member follows this leader. So return one only if the member has
+                // responded in this call, and has not lost its term with its disk.
                 var isProvenFollower = hasResponded && Recovery != RecoveryStage.TermUnknown;
                 return isProvenFollower
                     ? Reply(term, HeartbeatResult.Rejected, previousIndex)
@@ -208,8 +214,8 @@ internal sealed partial class PeerMember
             {
                 ThrowIfTermUnknown(reply, isRound, next: previousIndex + 1);
 
-                // Only an entry of the leader's own term may be committed by counting replicas. The member's response
-                // says that too, but the library on that side may repeat an earlier request's result. So decide here.
+                // Raft commits by counting replicas only if the last entry is of the leader's own term. Check that here
+                // and not by the member's response, in which its library may repeat the result of an earlier request.
                 var result =
                     previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
                 return Reply(reply.Term, result, previousIndex);

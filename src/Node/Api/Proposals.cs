@@ -63,7 +63,7 @@ internal static class Proposals
             }
 
             // 1. Prepare the transaction. A removal of many rows waits for its turn among the long reads, unless it is
-            // deferred: the items of a batch must keep their order.
+            // deferred: the items of a batch must keep their order. Large removals are proposed one at a time below.
             var (plan, capacityProblem, isLarge) =
                 change.RemovesMany && !deferred
                     ? await ExamineRemovalAsync(request, change, deadline)
@@ -204,10 +204,17 @@ internal static class Proposals
     ) => WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
     /// <summary>Prepares the transaction, and checks it against the memory limits.</summary>
+    /// <returns>
+    /// The plan, which has either the transaction or a rejection; the error if memory does not suffice; and whether it
+    /// removes so many keys that it must not share an entry with another such removal (<c>IsLarge</c>).
+    /// </returns>
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
         var node = request.Node;
         var memory = request.Node.WriteMemoryLimits;
+
+        // A request may be rejected already, unless it is a retry with a stored outcome. As a rejected plan, it makes
+        // DecideAsync catch up, which looks for that outcome.
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
             : change.Prepare(request);
@@ -217,6 +224,9 @@ internal static class Proposals
         }
 
         var transaction = plan.Transaction.Span;
+
+        // The keys that one revision removes must fit into memory. Rows on a lease count too, because its end removes
+        // them all at once.
         var capacityProblem = change.FreesHistory
             ? null
             : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);

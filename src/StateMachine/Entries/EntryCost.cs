@@ -66,8 +66,9 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     // The part of the slack that tables which are counted in full have not used up yet.
     private long _slack = slack;
 
-    // The factor by which written bytes may grow. It is 1 for the first transaction, whose rows no earlier transaction
-    // of the entry has grown, and MaxGrowthFactor for the others.
+    // The sizes of rows are read from before the entry, so they miss what its earlier transactions add. For example,
+    // one writes 100 bytes to a merged row, which may store 4,000, and the next moves that row into the history. So
+    // from the second transaction on, written bytes count MaxGrowthFactor times. In the first they count once.
     private int _growthFactor = 1;
 
     /// <summary>The estimate so far. Once it exceeds the limit, it is only a lower bound.</summary>

@@ -32,8 +32,9 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>
-    /// The free space that a rewrite in steps needs for its first step: the bytes of a family's newest files (level 0)
-    /// and of the level that they are merged into (the base level).
+    /// A family that does not fit into the free space is rewritten in steps, each of which frees its old files. This is
+    /// the space that the first step needs: the bytes of the newest files (level 0), and of the level that they are
+    /// merged into (the base level).
     /// </summary>
     public long BytesOfFirstStep(Family family)
     {

@@ -11,6 +11,17 @@ namespace RaftCluster.StateMachine.Storage;
 /// All sizes are in bytes. "The heap" is the managed one. The native heap is that of the C library, from which RocksDB
 /// allocates; trimming it returns its free pages. The resident size is the physical memory of the whole process. The
 /// limit of the heap is three quarters of that of a container.
+/// <para>
+/// Three checks can force a collection. Each watches another figure. In a container of 512 MiB, the heap's limit is
+/// 384 MiB, and they collect at about these sizes:
+/// </para>
+/// <code>
+/// AfterEntry           what large entries have allocated     48 MiB since the last collection
+///                      or the large object heap              24 MiB more than after the last collection
+/// AfterRecord          the heap                              32 to 96 MiB more than after the last collection
+/// CollectIfNearLimit   the resident size                     307 MiB; from 410 MiB on, even with a long pause
+/// </code>
+/// Only the first line applies with any amount of memory. The others apply if <see cref="HasLittleMemory"/>.
 /// </remarks>
 public static class MemoryReturn
 {

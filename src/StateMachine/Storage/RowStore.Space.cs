@@ -68,8 +68,9 @@ public sealed partial class RowStore
             // IndexCounts catches up, and returns the last revision that it covers. With a floor of 1 there is nothing
             // to sweep, and so nothing to index first.
             var floor = StoreFormat.ReadFloor(database);
-            var indexed = floor > 1 ? IndexCounts(floor, stop) : 0;
-            return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, max, stop);
+            var lastIndexed = floor > 1 ? IndexCounts(floor, stop) : 0;
+            var firstToKeep = Math.Min(floor, lastIndexed + 1);
+            return _sweep.Run(firstToKeep, _generation.Cleared, max, stop);
         });
     }
 
@@ -223,6 +224,11 @@ public sealed partial class RowStore
     /// <summary>
     /// Whether a reader has kept its view since the last call. A rewrite would keep the rows that it shows.
     /// </summary>
+    /// <remarks>
+    /// Each call renews the view that new readers get, and records RocksDB's sequence number, which rises with every
+    /// write. For example, the last call renewed the view at 500, and this one at 800. A snapshot from 600 may belong
+    /// to a read that ends in a moment. One from 400 has been open for the whole time between the calls.
+    /// </remarks>
     private bool HasLongReader(Database database)
     {
         var previousRenewal = _renewedAt;

@@ -122,9 +122,14 @@ internal sealed class LeaseScopes
             return true;
         }
 
-        // A user could attach a row to another's empty lease just to end it. That is no risk for leases of etcd's API
-        // (IsLarge), whose random ids can't be guessed, nor for implicit ones, which end with their last row anyway.
-        return (lease.IsLarge || lease.Implicit) && rows.RowsOfLease(id).Any();
+        // etcd's rule alone could be abused: bob guesses the id of ada's empty lease, and attaches a row of his own. He
+        // may now write all its rows, and so could end it. Therefore the rule applies only to two kinds of leases:
+        // - those of etcd's API (IsLarge), whose random ids can't be guessed;
+        // - implicit ones, which are never empty, because they end with their last row.
+        var isSafeFromAbuse = lease.IsLarge || lease.Implicit;
+
+        // An empty lease has no rows that could show a right to it.
+        return isSafeFromAbuse && rows.RowsOfLease(id).Any();
     }
 
     /// <summary>Whether the caller has access to every row of a lease.</summary>

@@ -35,8 +35,8 @@ internal static class JwtRights
         var writable = ScopesOf(Right.Write);
         var whyNoRights = WhyNoRights(rules.Count, readable.Length, onAllRows, ignored);
 
-        // The caller with only its right on all rows, which may be none. The rights on scopes are added to it below.
-        var unlimited = new Caller(name, onAllRows, [])
+        // The base caller has only the right on all rows, which may be none. Combine adds the rights on scopes.
+        var baseCaller = new Caller(name, onAllRows, [])
         {
             // Idempotency keys are stored under the name, not under the scopes: a renewed JWT may have other scopes,
             // and its retries must still find their outcomes.
@@ -46,7 +46,7 @@ internal static class JwtRights
             Limits = issuer.Definition.Limits,
             RuleNotes = new([.. ignored.Take(MaxScopes)], whyNoRights),
         };
-        return whyNoRights is null ? Combine(unlimited, readable, writable) : Limited(unlimited, Right.None, []);
+        return whyNoRights is null ? Combine(baseCaller, readable, writable) : Limited(baseCaller, Right.None, []);
 
         // A rule with the role write also allows reading. A rule that is covered by one for all rows adds nothing.
         // One scope more than the maximum is enough to detect that there are too many.
@@ -82,23 +82,23 @@ internal static class JwtRights
     /// Adds the rights on scopes to the right on all rows. A caller has one right and one list of scopes. If it may
     /// read more than it may write, its <c>Reader</c> is a second caller, for the requests that only read.
     /// </summary>
-    private static Caller Combine(Caller unlimited, ImmutableArray<Scope> readable, ImmutableArray<Scope> writable)
+    private static Caller Combine(Caller baseCaller, ImmutableArray<Scope> readable, ImmutableArray<Scope> writable)
     {
         if (readable.IsEmpty)
         {
-            return unlimited;
+            return baseCaller;
         }
 
         if (writable.IsEmpty)
         {
-            return Limited(unlimited, Right.Read, readable);
+            return Limited(baseCaller, Right.Read, readable);
         }
 
-        var writer = Limited(unlimited, Right.Write, writable);
+        var writer = Limited(baseCaller, Right.Write, writable);
         // It may write its scopes, and read all rows.
-        if (unlimited.Right == Right.Read)
+        if (baseCaller.Right == Right.Read)
         {
-            return writer with { Reader = unlimited with { Limits = writer.Limits } };
+            return writer with { Reader = baseCaller with { Limits = writer.Limits } };
         }
 
         // Every writable scope is also readable, so equal lengths mean equal lists.
@@ -106,19 +106,23 @@ internal static class JwtRights
             ? writer
             : writer with
             {
-                Reader = Limited(unlimited, Right.Read, readable),
+                Reader = Limited(baseCaller, Right.Read, readable),
             };
     }
 
     /// <summary>
-    /// The caller with a right on some rows, and the default rate limits of a signed-in user. A right on scopes gives
-    /// no capabilities. So it keeps only those of its right on all rows: monitoring, and for a reader subscriptions.
+    /// The caller with a right on some rows, and the default rate limits of a signed-in user.
     /// </summary>
-    private static Caller Limited(Caller unlimited, Right right, ImmutableArray<Scope> scopes) =>
-        unlimited.LimitedTo(right, scopes) with
+    /// <remarks>
+    /// Only a right on all rows gives capabilities, and <c>Without</c> lists those that the caller lacks. For example,
+    /// ada may write <c>notes/ada/</c> and read all rows. Reading gives her monitoring and subscriptions, so she lacks
+    /// only leases. With no right on all rows, she would lack all three.
+    /// </remarks>
+    private static Caller Limited(Caller baseCaller, Right right, ImmutableArray<Scope> scopes) =>
+        baseCaller.LimitedTo(right, scopes) with
         {
-            Limits = unlimited.Limits.Or(CallerLimits.OfSignedInUser),
-            Without = unlimited.Right switch
+            Limits = baseCaller.Limits.Or(CallerLimits.OfSignedInUser),
+            Without = baseCaller.Right switch
             {
                 Right.Read => Capability.Leases,
                 Right.Monitor => Capability.Leases | Capability.Subscriptions,

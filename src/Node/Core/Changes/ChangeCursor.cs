@@ -40,7 +40,7 @@ internal sealed class ChangeCursor : IDisposable
     private readonly ChangeHub _hub;
     private readonly Subscriber _subscriber;
 
-    // The marked revisions that this slice reads. Empty if they were too many to list.
+    // The marked revisions that this slice reads. Empty if they are not known one by one, as when they were too many.
     private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
 
     // Where the next slice continues inside a transaction; default between transactions.
@@ -198,6 +198,11 @@ internal sealed class ChangeCursor : IDisposable
     }
 
     /// <summary>Yields a slice of a live reader: the marked revisions, as far as the hub has reached.</summary>
+    /// <remarks>
+    /// For example, the hub has reached 20, and has marked 14 and 17. The slice yields those two, and the cursor
+    /// continues at 21. If the receiver is full after 14, the mark 17 has been taken from the hub but not read. The
+    /// next slice then looks at every revision from 17 on.
+    /// </remarks>
     private FeedStep ReadMarked(IChangeReceiver receiver)
     {
         // Read this first: every relevant revision up to it is already marked.
@@ -212,8 +217,7 @@ internal sealed class ChangeCursor : IDisposable
         // The first revision to read; 0 if nothing is marked.
         var first = _subscriber.TakeMarks(reached, _marked);
 
-        // The last slice took marks that it did not finish. Which ones is not recorded, so read every revision from
-        // there on.
+        // The last slice stopped at Next. With an empty list of marks, every revision from there on is read.
         if (_hasUnreadMarks)
         {
             first = Next;
@@ -242,12 +246,12 @@ internal sealed class ChangeCursor : IDisposable
     private FeedStep YieldEvents(IEventReceiver receiver, long reached)
     {
         var first = Next;
-        // An empty list means that the marks were too many to list, so any revision up to the reached one may be
-        // relevant.
-        var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
+        // Without a list of the marks, any revision up to the reached one may be relevant.
+        var areMarksListed = _marked.Count > 0;
+        var count = areMarksListed ? _marked.Count : reached - first + 1;
         for (var at = 0L; at < count; at++)
         {
-            Next = _marked.Count > 0 ? _marked[(int)at] : first + at;
+            Next = areMarksListed ? _marked[(int)at] : first + at;
             if (receiver.IsFull)
             {
                 _hasUnreadMarks = true;

@@ -104,6 +104,11 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// Chooses the next rows to remove: the lease's first rows, up to the memory of one step. Returns null if the lease
     /// is gone, or if it can end in one entry because its rows stay within both maxMemory and maxCost.
     /// </summary>
+    /// <remarks>
+    /// One scan both collects the step and finds out whether it is needed. For example, a step holds 100 rows, and
+    /// maxMemory 1,000. The scan collects the first 100, and only measures the rest. At row 1,001 it returns those 100.
+    /// If the lease ends before that row, no step is needed.
+    /// </remarks>
     private Operation.TrimLease? NextStep(long id, long term, long maxMemory, long maxCost)
     {
         using var view = store.Read();

@@ -29,11 +29,13 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            // The caller's JWT may have expired while the body arrived. It may still write then, but gets no rows.
             if (problem is null && Array.Exists(items, static item => item.Input.HasReads))
             {
                 problem = call.RejectIfExpired();
             }
 
+            // A batch that returns or compares rows must also pass the caller's rate limit on reads.
             if (problem is null && Array.Exists(items, static item => item.Input.HasReads || !item.Input.If.IsEmpty))
             {
                 problem = call.AdmitRead();

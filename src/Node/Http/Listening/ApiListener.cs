@@ -82,6 +82,8 @@ internal sealed class ApiListener : IDisposable
 
             BareServer.ConfigureTls(listen, protection, isSecure: true);
             listen.Use(HandshakeLimiter.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+
+            // isHttp2 is only a default. The meter uses the version that the handshake has negotiated.
             listen.Use(static next => MeteredInput.Before(next, isHttp2: false));
         }
 

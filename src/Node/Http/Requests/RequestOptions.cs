@@ -111,6 +111,7 @@ internal sealed class RequestOptions : CallerOptions
     /// </summary>
     private (bool Known, Problem? Problem) SetParameter(string name, string value)
     {
+        // The table gives a parameter's option (Term), and the name of the equivalent header.
         if (
             !RequestOptionNames.Parameters.TryGetValue(name, out var parameter)
             || IsLockParameter(parameter.Term, value)

@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Http;
 /// <summary>
 /// Describes the requests for one row, for the OpenAPI document. The methods whose names end in <c>InTable</c> are for
 /// the rows of any table, and the others for <c>/v1/kv/{key}</c>. In a response, the arguments after the body, such as
-/// <c>ETag</c>, are its headers.
+/// <c>ETag</c>, are its headers. For a table without a leader, <c>W</c> and <c>R</c> are the quorums of a write and a
+/// read, and <c>N</c> is the number of replicas that the client expects.
 /// </summary>
 internal static class RowSpec
 {

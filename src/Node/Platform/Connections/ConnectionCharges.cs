@@ -7,6 +7,14 @@ namespace RaftCluster.Node.Platform.Connections;
 /// and can be closed to admit a new one. A connection with a request in progress can't, so its socket and memory count
 /// against that request's caller instead.
 /// </summary>
+/// <remarks>
+/// Short requests and long-lived ones (streams) have separate pools, and an HTTP/2 connection may have both charges:
+/// <code>
+///                  its socket      its memory
+/// short requests   BusySockets     BusyConnections
+/// streams          ClientSockets   Streams
+/// </code>
+/// </remarks>
 /// <param name="idle">Its reservation in the pool of connections; null on the peer port.</param>
 internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
 {
@@ -41,6 +49,8 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
                 return false;
             }
 
+            // Move the connection's memory from the pool of idle connections to that of busy ones. Open makes an empty
+            // reservation, and Resize never fails: the limit on busy sockets already bounds that pool.
             _ofShortRequests = new Charge(socket, budgets.BusyConnections.Open());
             _ofShortRequests.Memory.Resize(NodeBudgets.ConnectionBytes);
             ResizeIdle();

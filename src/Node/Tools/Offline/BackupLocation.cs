@@ -15,10 +15,12 @@ internal sealed class BackupLocation : IDisposable
 {
     private readonly OfflineArguments _arguments;
     private readonly AgeIdentities _identities;
+
+    /// <summary>The folder or the bucket; null if the arguments name local files.</summary>
     private readonly IBackupStore? _store;
 
-    /// <summary>The URL, if it names one object of the archive.</summary>
-    private readonly string? _object;
+    /// <summary>The URL, if it names one backup in a bucket and not the whole archive.</summary>
+    private readonly string? _singleFileUrl;
 
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
     /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
@@ -43,12 +45,15 @@ internal sealed class BackupLocation : IDisposable
         }
 
         var url = S3Url.Parse(location) ?? throw UsageError($"the URL is not {S3Url.Form}");
+
+        // The URL names either an archive, s3://BUCKET/PREFIX, or one backup in it, s3://BUCKET/PREFIX/HISTORY/FILE. It
+        // is the latter if its last part parses as a backup's name. The store is opened at the prefix in both cases.
         if (
             url.Key.Split('/') is [.. var prefix, var history, _]
             && ArchivedFile.Parse(location, history, 0) is not null
         )
         {
-            _object = location;
+            _singleFileUrl = location;
             url = url with { Key = string.Join('/', prefix) };
         }
 
@@ -61,7 +66,7 @@ internal sealed class BackupLocation : IDisposable
     ["--s3-endpoint", "--s3-region", "--s3-credentials", "--history", "--identity"];
 
     /// <summary>Whether the command chooses the files itself.</summary>
-    public bool IsArchive => _store is not null && _object is null;
+    public bool IsArchive => _store is not null && _singleFileUrl is null;
 
     /// <summary>Reads the <c>--s3-</c> options, or else the variables that a node reads for them.</summary>
     /// <exception cref="BackupException">One is invalid.</exception>
@@ -99,7 +104,7 @@ internal sealed class BackupLocation : IDisposable
             return _arguments.Positional.ConvertAll(path => BackupInput.Of(path, _identities));
         }
 
-        var address = _object ?? throw UsageError($"{_store.Location} is an archive: name one file in it");
+        var address = _singleFileUrl ?? throw UsageError($"{_store.Location} is an archive: name one file in it");
         var files = await _store.ListAsync(address.Split('/')[^2], default).ConfigureAwait(false);
         return [InputOf(files.Find(file => file.Address == address) ?? throw new FileNotFoundException(null, address))];
     }
@@ -122,7 +127,8 @@ internal sealed class BackupLocation : IDisposable
         var plan = Plan(history);
         if (target.Time is null)
         {
-            // The target is a revision, so the newest backup of it is wanted, whatever the clocks said.
+            // Several backups may end at the same revision, and a wrong clock may make an older one look newest. Order
+            // them by their log indexes, and plan again if that changes anything.
             var ordered = history.OrderedByLogAt(plan.FindLast(file => !file.IsSegment)!, TryReadHeader);
             plan = ordered == history ? plan : Plan(ordered);
         }
@@ -132,8 +138,9 @@ internal sealed class BackupLocation : IDisposable
         List<ArchivedFile> Plan(ArchivedHistory files) =>
             files.PlanForKeys(
                 target,
-                full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
-                HasKeyFor
+                // A restore can start only from a full backup that has nothing after the target.
+                isBase: full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
+                hasKey: HasKeyFor
             );
     }
 
@@ -168,7 +175,8 @@ internal sealed class BackupLocation : IDisposable
         }
         catch (BackupException failed)
         {
-            // Damage is reported when the restore reaches the file, which may be beyond the target.
+            // A usage error means that no key fits. Any other is damage, which is reported only if the restore reaches
+            // the file.
             return failed.ExitCode != ExitCode.Usage;
         }
     }

@@ -40,16 +40,18 @@ internal static class RestoredReplicas
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
-        // Assembling has left the last backup's rows in one file. If the restore stops before that backup's end, a
-        // second file has the rows of the backup before it.
+        // Assembling has left the last backup's rows in one file: in the example, those from revision 150. That file
+        // becomes the result. If the restore stops before that backup's end, as at 120, a second file has the rows of
+        // the backup before it, from 100. The tables that only the second file has are appended to the first.
         var lastRows = Path.Combine(folder, ReplicasFile.Name);
         var earlierRows = Path.Combine(folder, ReplicasFile.Earlier);
         var last = chain.Backups[^1];
-        var reachesEnd = last.Header.Revision <= revision;
+        var restoresAllOfLast = last.Header.Revision <= revision;
 
-        // The last backup has no such table, so there is nothing to collect. That is not certain if archive segments
-        // were replayed after it: they carry no rows of such tables, but may have created one.
-        if (reachesEnd && !File.Exists(lastRows) && chain.Segments == 0)
+        // Without a file, the last backup has no table without a leader. Then the restored store has none either,
+        // unless it stops earlier, or segments (small files of later revisions) were replayed and have created one.
+        var endsAtLastBackup = restoresAllOfLast && chain.Segments == 0;
+        if (endsAtLastBackup && !File.Exists(lastRows))
         {
             File.Delete(earlierRows);
             return [];
@@ -71,7 +73,7 @@ internal static class RestoredReplicas
         // records, or if it existed at the backup's revision and so was merely empty.
         bool IsInLastBackup(Table table) =>
             last.Header.Leaderless.IsDefault
-                ? lastCounts.ContainsKey(table.Created) || (reachesEnd && last.Header.HasLeaderlessRows)
+                ? lastCounts.ContainsKey(table.Created) || (restoresAllOfLast && last.Header.HasLeaderlessRows)
                 : last.Header.Leaderless.Contains(table.Created);
 
         bool IsOnlyInEarlierBackup(Table table) =>
@@ -89,7 +91,7 @@ internal static class RestoredReplicas
             var count = lastCounts.GetValueOrDefault(table.Created);
             return new RestoredTable(table.Name, count, isInBackup ? last.Input.Name : null)
             {
-                MayLackColumns = !reachesEnd && isInBackup && HasRequiredColumn(table.Definition),
+                MayLackColumns = !restoresAllOfLast && isInBackup && HasRequiredColumn(table.Definition),
             };
         }
     }

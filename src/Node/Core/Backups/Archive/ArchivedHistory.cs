@@ -163,11 +163,14 @@ internal sealed class ArchivedHistory
     }
 
     /// <summary>
-    /// Corrects the order of the backups that have the same revision as a given one. Their order matters, because they
-    /// differ in their rows of tables without a leader, whose writes make no revision. The times in their names may be
-    /// from a wrong clock, but the log indexes in their headers are reliable. So a backup with a lower index than
-    /// another is dated before that one.
+    /// Corrects the order of the backups that have the same revision as a given one. They differ in their rows of
+    /// tables without a leader, whose writes make no revision, so a restore must take the newest. The times in their
+    /// names may be from a wrong clock, but the log indexes in their headers are reliable.
     /// </summary>
+    /// <remarks>
+    /// For example, A and B both end at revision 100. A is named 10:00 and has the index 510. B is named 10:05 and has
+    /// the index 500. So B is really the older one, and is dated a millisecond before A.
+    /// </remarks>
     /// <param name="backup">The full backup or increment from which a plan takes those rows.</param>
     /// <param name="readHeader">Reads a file's header; null if it is damaged, or no key fits.</param>
     /// <returns>This history itself if nothing had to be corrected.</returns>
@@ -183,10 +186,13 @@ internal sealed class ArchivedHistory
         var corrected = new Dictionary<ArchivedFile, ArchivedFile>();
         foreach (var (file, index) in indexed)
         {
-            var firstLater = indexed.Where(other => other.Index > index).Select(other => other.File).FirstOrDefault();
-            if (firstLater is not null && firstLater.CreatedAt <= file.CreatedAt)
+            var firstWithHigherIndex = indexed
+                .Where(other => other.Index > index)
+                .Select(other => other.File)
+                .FirstOrDefault();
+            if (firstWithHigherIndex is not null && firstWithHigherIndex.CreatedAt <= file.CreatedAt)
             {
-                corrected[file] = file with { CreatedAt = firstLater.CreatedAt.AddMilliseconds(-1) };
+                corrected[file] = file with { CreatedAt = firstWithHigherIndex.CreatedAt.AddMilliseconds(-1) };
             }
         }
 
@@ -222,10 +228,15 @@ internal sealed class ArchivedHistory
             return;
         }
 
-        // First reach the revision that the increment builds on. If there is a gap before it, it is left out.
-        var earlier = _files.Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix);
-        Extend(plan, earlier.TakeWhile(file => file != increment), increment.Since!.Value, isWithinTarget);
-        if (plan[^1].Revision >= increment.Since)
+        // The plan must first reach the revision that the increment builds on. With a full backup at 100 and an
+        // increment from 130 to 150, that is 130. The candidates are the files that come before the increment. Of those
+        // that end at 150 too, only its own node's are used.
+        var candidates = _files
+            .Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix)
+            .TakeWhile(file => file != increment);
+        Extend(plan, candidates, increment.Since!.Value, isWithinTarget);
+        var hasNoGap = plan[^1].Revision >= increment.Since;
+        if (hasNoGap)
         {
             plan.Add(increment);
         }

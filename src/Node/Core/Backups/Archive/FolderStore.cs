@@ -155,17 +155,25 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     public void Dispose() { }
 
     /// <summary>Lists the folder itself, and the subfolder of a history, or of each if that is null.</summary>
+    /// <remarks>
+    /// Each file must get its history. That is easy for a file in a subfolder, which names it. A loose file, one that
+    /// lies directly in the folder, takes the three steps below. For example, node A's loose full backups are all of
+    /// the history H, so step 1 gives H to all its files. Node B has only one loose file, whose header is damaged. Step
+    /// 2 lists it under H too, if its name fits. Step 3 matters only if two clusters have both had the name H.
+    /// </remarks>
     private List<ArchivedFile> ListOnce(string? history)
     {
         var root = new DirectoryInfo(folder);
         var looseFiles = ListLooseFiles(root);
         var files = ListHistoryFolders(root, history);
 
-        // The loose files get their histories from their headers. Each prefix is that of one node's file names.
+        // 1. Read the histories from the headers, node by node. The names of one node's files share a prefix.
         var identified = looseFiles.GroupBy(file => file.Prefix).SelectMany(WithHistories).ToList();
+
+        // 2. Guess the histories that are still unknown.
         var withHistories = GiveUnreadableFilesHistories(identified, filesInSubfolders: files);
 
-        // Several clusters may have used the same history name. The history ids in the headers tell them apart.
+        // 3. Add the random history ids from the headers, which tell apart clusters with the same history name.
         files.AddRange(
             withHistories
                 .GroupBy(file => file.History)

@@ -181,7 +181,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private bool ReadRows(IRowReader view)
     {
         var revision = _nextInitialRow!.Value.Revision;
-        // The rows can't be read if their revision is unknown or compacted, or if the filter does not fit them.
+        // The rows can't be read if a restore has lost the subscription's progress (revision 0), if their revision is
+        // compacted, or if the filter does not fit them.
         if (revision == 0 || revision < view.OldestRevision || !_selector.CanEvaluate(_openView, revision))
         {
             return false;
