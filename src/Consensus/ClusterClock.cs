@@ -18,6 +18,15 @@ namespace RaftCluster.Node.Consensus;
 /// clock runs normally, and changes by an hour when that clock is set an hour ahead. Each read of the time chooses the
 /// offset anew (ChooseOffset), from this machine's wall clock and the samples of other nodes' clocks (Observe). Timers,
 /// timestamps and the time zone come unchanged from the local provider.
+/// <para>
+/// For example, the limit is one second, and cluster time is 12:00 when the wall clock changes:
+/// </para>
+/// <list type="bullet">
+/// <item>It moves by 0.1 s. Cluster time follows gradually (CorrectSmallDifference).</item>
+/// <item>It shows 13:00, and most nodes still show 12:00. Cluster time stays with them (MedianOffset).</item>
+/// <item>It shows 13:00 after an hour of suspension. Cluster time follows at once (IsExplainedBySuspension).</item>
+/// <item>All nodes jump to 13:00. Cluster time follows ten minutes later (FollowJumpIfItLasts).</item>
+/// </list>
 /// </remarks>
 public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {

@@ -7,10 +7,17 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A small file in the data folder that records the index, term and time of the cluster's first write. Nodes compare
-/// the time to detect that they have different histories. The rows of a young cluster may be in memory only, so after a
-/// crash only this file shows that anything in the log was committed.
+/// A small file in the data folder that records the index, term and time of the cluster's first write.
 /// </summary>
+/// <remarks>
+/// Two clusters can have the same id and different histories. For example, A has writes since 10:00, while B and C lose
+/// their disks, start a cluster again, and first write at 12:00. Log indexes and terms repeat in both, but the times of
+/// the first writes differ. So nodes exchange those times, in a <see cref="Lineage"/>, when they connect.
+/// <para>
+/// The file has a second use. The rows of a young cluster may be in memory only, so after a crash only this file shows
+/// that anything in the log was committed.
+/// </para>
+/// </remarks>
 internal sealed class FirstWrite
 {
     private const string FileName = "first-write";
@@ -87,10 +94,13 @@ internal sealed class FirstWrite
         };
 
     /// <summary>
-    /// Whether another node has committed writes while this node, which has applied none, does not have them in its
-    /// log either. The log counts too, because a rightful leader has every committed entry, even before it knows that
-    /// they are committed.
+    /// Whether this node has applied no write, and its log lacks the writes that another node has committed. As a
+    /// leader it would overwrite them, so it must not replicate to that node.
     /// </summary>
+    /// <remarks>
+    /// Having applied no write proves nothing by itself. A rightful new leader has every committed write in its log,
+    /// but may not know yet that they are committed.
+    /// </remarks>
     /// <param name="other">What the other node knows.</param>
     /// <param name="applied">This node's applied position.</param>
     public bool LacksWritesOf(Lineage other, AppliedPosition applied)
@@ -100,13 +110,13 @@ internal sealed class FirstWrite
             return false;
         }
 
-        // This node has applied no write. Its log may still have one, whose time must then fit the other node's
-        // history.
+        // Find the first write in the log. It belongs to another history if its time contradicts the other node's.
         for (var index = Math.Max(applied.Index + 1, _log.FirstIndex); index <= _log.LastIndex; index++)
         {
             if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command, Payload: var entry }])
             {
-                return new Lineage(EntryCodec.ReadHeader(entry.Span).Time, LastWriteTime: 0).Contradicts(other);
+                var firstWriteTime = EntryCodec.ReadHeader(entry.Span).Time;
+                return new Lineage(firstWriteTime, LastWriteTime: 0).Contradicts(other);
             }
         }
 

@@ -84,11 +84,15 @@ internal abstract class Write : Change, IAuthorizable
         new(true);
 
     /// <summary>
-    /// Whether this node is retrying a write under its idempotency key (<c>IsRetryable</c>), because a leader did not
-    /// respond (<c>MayBeApplied</c>). Only the log's record of the key can settle the outcome. Any other rejection
-    /// applies to the retry alone, and leaves the outcome unknown. An idempotent request is never in doubt, because it
-    /// can simply run again.
+    /// Whether this node is retrying a write whose first attempt may have been applied.
     /// </summary>
+    /// <remarks>
+    /// For example, this node forwards a put, and the leader dies without responding (<c>MayBeApplied</c>). The put has
+    /// an idempotency key (<c>IsRetryable</c>), so it is sent to the next leader. If that one rejects it for a full
+    /// disk, the first attempt may still have been applied, and the client must be told that the outcome is unknown.
+    /// Only a retry that gets into the log, where its key is looked up, ends the doubt. An idempotent request is never
+    /// in doubt, because it can simply run again.
+    /// </remarks>
     public static bool IsInDoubt(RequestContext request) =>
         request.MayBeApplied && request.Options.IsRetryable && !request.IsIdempotent;
 
@@ -98,8 +102,10 @@ internal abstract class Write : Change, IAuthorizable
     /// </summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {
-        if (IsInDoubt(request) && decision.Proposal is not (Proposal.Done or Proposal.Accepted))
+        var isInLog = decision.Proposal is Proposal.Done or Proposal.Accepted;
+        if (IsInDoubt(request) && !isInLog)
         {
+            // This failure says nothing about the first attempt, so report an unknown outcome.
             return new Result.Rejected(Forwarding.TimedOut(request));
         }
 

@@ -30,8 +30,9 @@ internal sealed partial class EntryApplication
         overlay = MergeTransactions(ref position, overlay, merge);
         if (_shared.HasHomes)
         {
-            // A client whose write was forwarded to the row's home site is told the revision of step 3. If the last
-            // merged rows had that revision too, it would be their ETag, although another client may have written them.
+            // Give the merged rows a revision of their own, such as 7, and step 3 the next one, 8. A client whose write
+            // was forwarded to the row's home is told 8. If the rows had that revision too, the client could use it in
+            // If-Match, and overwrite another client's later write that arrived in the same merge.
             overlay = CommitMerged(ref position, overlay);
         }
 

@@ -10,8 +10,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// For example, the runs end at revision 2,000 and give 70 rows for the range. If revisions 2,001 to 2,010 insert 5 of
-/// its rows and delete 2, the count at revision 2,010 is 73. A row key is a key with its table in front. A clear is the
-/// removal of a whole range at once: it names the range, but not the keys that were in it.
+/// its rows and delete 2, the count at revision 2,010 is 73. A row key is a key with its table in front.
+/// <para>
+/// A clear complicates this. It removes a whole range at once, and does not list the keys, so there is no number to
+/// subtract. Instead, everything before it is left out within its range. If revision 2,005 clears the keys from a to m,
+/// the runs and the revisions up to 2,004 count only outside a to m, and the later revisions count everywhere.
+/// </para>
 /// </remarks>
 internal sealed class CountQuery
 {
@@ -72,7 +76,7 @@ internal sealed class CountQuery
     /// <summary>Counts at a revision before the end of the runs, by subtracting the changes after it.</summary>
     private long? CountBackwards(List<CountRun> cover, long end, long revision)
     {
-        var later = SumChanges(revision, end, collectsClears: true);
+        var later = SumChanges(revision, end, Pass.FindClears);
 
         // A clear can't be subtracted, because its keys are unknown, so the caller must scan.
         return later is null || _clears.Count > 0 ? null : SumRuns(cover) - later;
@@ -81,12 +85,12 @@ internal sealed class CountQuery
     /// <summary>Counts at a revision at or after the end of the runs, by adding the changes since that end.</summary>
     private long? CountForwards(List<CountRun> cover, long end, long revision)
     {
-        var since = SumChanges(end, revision, collectsClears: true);
+        // Without clears, which is usual, this one pass over the change log is enough.
+        var since = SumChanges(end, revision, Pass.FindClears);
         if (since is not null && _clears.Count > 0)
         {
-            // Sum again, now that the clears are known, to leave out the changes that they undid. The cleared ranges
-            // must not be counted in the runs either.
-            since = SumChanges(end, revision, collectsClears: false);
+            // Leave out what the clears have undone: the earlier changes in their ranges, and those ranges of the runs.
+            since = SumChanges(end, revision, Pass.SkipClearedChanges);
             _clears.ForEach(clear => ExcludeRange(clear.From, clear.To));
         }
 
@@ -101,10 +105,9 @@ internal sealed class CountQuery
 
     /// <summary>
     /// The inserts minus the deletes in the revisions above <paramref name="after"/> and up to <paramref name="last"/>;
-    /// null if there are too many changes. With <paramref name="collectsClears"/>, it counts every change, and adds the
-    /// clears that it meets to <see cref="_clears"/>. Without, it leaves out the changes that those clears undid.
+    /// null if there are too many changes.
     /// </summary>
-    private long? SumChanges(long after, long last, bool collectsClears)
+    private long? SumChanges(long after, long last, Pass pass)
     {
         if (last - after > MaxChanges)
         {
@@ -130,7 +133,7 @@ internal sealed class CountQuery
 
             while (record.Next())
             {
-                if (record.Kind == ChangeOperation.Clear && collectsClears)
+                if (record.Kind == ChangeOperation.Clear && pass == Pass.FindClears)
                 {
                     RecordClear(CountedChanges.RangeOf(record), BinaryPrimitives.ReadInt64BigEndian(log.Key));
                 }
@@ -139,7 +142,7 @@ internal sealed class CountQuery
                     // The delta is 1 for an insert, and -1 for a delete. An update does not change the count.
                     var length = RowKey.Write(ref rowKey, record.Table, record.Key);
                     var key = rowKey.AsSpan(0, length);
-                    if (IsInRange(key) && (collectsClears || !WasClearedLater(key, log)))
+                    if (IsInRange(key) && (pass == Pass.FindClears || !WasClearedLater(key, log)))
                     {
                         sum += delta;
                     }
@@ -255,4 +258,14 @@ internal sealed class CountQuery
     }
 
     private static bool IsBefore(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) => one.SequenceCompareTo(other) < 0;
+
+    /// <summary>How one pass over the change log treats clears.</summary>
+    private enum Pass
+    {
+        /// <summary>It counts every insert and delete, and adds the clears to <see cref="_clears"/>.</summary>
+        FindClears,
+
+        /// <summary>It leaves out the inserts and deletes that one of those clears has undone.</summary>
+        SkipClearedChanges,
+    }
 }

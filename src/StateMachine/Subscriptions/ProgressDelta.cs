@@ -10,8 +10,13 @@ namespace RaftCluster.StateMachine.Subscriptions;
 /// </summary>
 /// <remarks>
 /// The progress has the position that the subscription has read up to (<c>Reached</c>), and the unfinished events
-/// before it. Those are listed one by one (open), or as a lane and the position from which its events were skipped
-/// (parked). A parked lane is refilling while the leader reads its skipped events again.
+/// before it. Those are listed one by one (open), as far as the leader has memory for them.
+/// <para>
+/// For example, the subscription has reached revision 900, but the event of key k at revision 100 keeps failing. That
+/// event is open. The leader skips k's later events, and notes only where they start, at revision 120: the lane of k is
+/// parked. Later it reads them again from the change log, and the lane is refilling. With <see cref="RefilledUpTo"/> at
+/// 500, only k's events from 500 on are still skipped.
+/// </para>
 /// </remarks>
 /// <param name="Changed">The new progress, with only those open events and parked lanes that have changed.</param>
 public sealed record ProgressDelta(SubscriptionProgress Changed)
@@ -152,6 +157,8 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
         WriteVarint(writer, Changed.LastClaim);
         WriteVarint(writer, Changed.FailingSince);
         writer.Text(Changed.Pause ?? "", MaxReasonLength, "a reason is a sentence");
+
+        // This writes the LaneRule, and then the parked lanes.
         Changed.WriteParked(writer);
         Changed.WriteOpen(writer);
         return writer.End();

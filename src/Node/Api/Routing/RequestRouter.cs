@@ -66,6 +66,11 @@ internal static class RequestRouter
     }
 
     /// <summary>Finds the home that all rows of a request's transactions have in common.</summary>
+    /// <remarks>
+    /// A request is forwarded whole or not at all. If <c>eu/</c> has its home at A and <c>us/</c> at B, then B forwards
+    /// a batch that writes <c>eu/1</c> and <c>eu/2</c>. It runs a batch of <c>eu/1</c> and <c>us/1</c> itself, where
+    /// the first item is rejected and the second applied.
+    /// </remarks>
     /// <returns>
     /// Null if the request runs in this cluster, which then rejects the transactions that write another site's rows.
     /// </returns>
@@ -92,8 +97,11 @@ internal static class RequestRouter
             return rejected;
         }
 
-        // There is no common home if some table has no homes (a null route), or if the homes differ.
-        if (routes.Count == 0 || routes.Exists(route => route is null || route.RemoteHome?.Name != routes[0]?.RemoteHome?.Name))
+        // A null route is a table without homes. A route without a RemoteHome is local or rejected.
+        var haveSameHome =
+            routes.Count > 0
+            && routes.TrueForAll(route => route is not null && route.RemoteHome?.Name == routes[0]?.RemoteHome?.Name);
+        if (!haveSameHome)
         {
             return null;
         }
@@ -101,7 +109,8 @@ internal static class RequestRouter
         // Each item of a batch is decided by itself, so one rejected row must not reject the others. If only some rows
         // are rejected, the request runs here. Otherwise the first route represents all.
         var rejections = routes.FindAll(static route => route!.Rejection is not null);
-        return rejections.Count == 0 || rejections.Count == routes.Count ? routes[0] : null;
+        var areOnlySomeRejected = rejections.Count > 0 && rejections.Count < routes.Count;
+        return areOnlySomeRejected ? null : routes[0];
 
         ImmutableArray<TableHome> HomesOf(string table) =>
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Homes ?? [];

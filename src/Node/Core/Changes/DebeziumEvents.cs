@@ -7,6 +7,12 @@ namespace RaftCluster.Node.Core.Changes;
 /// Writes each change that one reader wants as an event of its own, in Debezium's envelope. It leaves system tables out
 /// unless the reader names one: a sink would make tables of them.
 /// </summary>
+/// <remarks>
+/// A reader can resume only after a complete transaction, so only a transaction's last event gets an id. Which change
+/// is the last is not known when it arrives, so each is held back until the next call. If revision 7 changes a and b,
+/// <see cref="Receive"/> first holds a. Its second call writes a without an id, and holds b. Then
+/// <see cref="EndTransaction"/> writes b with the id 7.
+/// </remarks>
 /// <param name="filter">What the reader wants.</param>
 /// <param name="envelope">Writes the envelopes.</param>
 /// <param name="shaper">Reads the rows.</param>
@@ -18,33 +24,31 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     private IFeedOutput _output = null!;
 
     // The change that is held back, in the node's own JSON, from which the envelope copies its fields.
-    private ArrayBufferWriter<byte> _change = new();
+    private ArrayBufferWriter<byte> _heldJson = new();
 
     // The output's byte count at which this slice (what is sent at once) is full.
-    private long _end;
+    private long _sliceEnd;
 
-    // The revision and the time, in microseconds, of the newest change, which is held back. A reader can resume only
-    // after a transaction's last change, so only that event gets an id, and the next call shows whether this one is
-    // last.
-    private (long Revision, long Time)? _waiting;
+    // The revision and the time, in microseconds, of the change that is held back; null if none is.
+    private (long Revision, long Time)? _held;
 
     // Some changes of a transaction are written, and there is no memory for the next one.
     private bool _isInterrupted;
 
     /// <inheritdoc/>
-    public bool IsInsideTransaction => _waiting is not null || _isInterrupted;
+    public bool IsInsideTransaction => _held is not null || _isInterrupted;
 
     /// <inheritdoc/>
     public bool LacksMemory => _output.LacksMemory;
 
     /// <inheritdoc/>
-    public bool IsFull => _output.Written >= _end;
+    public bool IsFull => _output.Written >= _sliceEnd;
 
     /// <inheritdoc/>
     public void Begin(IFeedOutput output)
     {
         _output = output;
-        _end = output.Written + FeedEvents.SliceBytes;
+        _sliceEnd = output.Written + FeedEvents.SliceBytes;
     }
 
     /// <summary>Writes the change that was held back, and holds back this one.</summary>
@@ -56,20 +60,20 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
             return !IsFull;
         }
 
-        // This stays set only if the reservation below fails.
+        // Writing the held change clears _held. Remember the open transaction, in case the reservation below fails.
         _isInterrupted = IsInsideTransaction;
-        WriteWaiting(isLast: false);
+        WriteHeld(isLast: false);
         var (before, after) = shaper.Read(change);
         if (!_output.TryReserve(ChangeJson.MaxLengthOf(before, after)))
         {
             return false;
         }
 
-        _json.WriteChange(_change, change, (before, after));
-        _waiting = (change.Revision, change.Time);
+        _json.WriteChange(_heldJson, change, (before, after));
+        _held = (change.Revision, change.Time);
         _isInterrupted = false;
         // The output counts the change that is held back against its memory budget too.
-        _output.PendingBytes = _change.WrittenCount;
+        _output.PendingBytes = _heldJson.WrittenCount;
         return !IsFull;
     }
 
@@ -78,36 +82,36 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     {
         if (Includes(table))
         {
-            _json.WriteRow(_change, table, row);
-            _waiting = (position.Revision, position.Time);
-            WriteWaiting(isLast: false);
+            _json.WriteRow(_heldJson, table, row);
+            _held = (position.Revision, position.Time);
+            WriteHeld(isLast: false);
         }
     }
 
     /// <inheritdoc/>
-    public void EndTransaction() => WriteWaiting(isLast: true);
+    public void EndTransaction() => WriteHeld(isLast: true);
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     private bool Includes(ReadOnlySpan<byte> table) => filter.Table is not null || table is not [(byte)'$', ..];
 
-    private void WriteWaiting(bool isLast)
+    private void WriteHeld(bool isLast)
     {
-        if (_waiting is not var (revision, time))
+        if (_held is not var (revision, time))
         {
             return;
         }
 
-        var fields = EventFields.Read(_change.WrittenSpan);
+        var fields = EventFields.Read(_heldJson.WrittenSpan);
         fields.Revision = revision;
         fields.Milliseconds = time / 1000;
         // The event's id is its revision, or 0 for none.
         envelope.Write(_output.BeginEvent(isLast ? revision : 0), fields);
         _output.EndEvent();
-        _waiting = null;
+        _held = null;
         _output.PendingBytes = 0;
-        _change = _change.Capacity > MaxRetainedCapacity ? new() : _change;
-        _change.ResetWrittenCount();
+        _heldJson = _heldJson.Capacity > MaxRetainedCapacity ? new() : _heldJson;
+        _heldJson.ResetWrittenCount();
     }
 }

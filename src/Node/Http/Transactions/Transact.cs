@@ -17,13 +17,7 @@ internal static class Transact
     /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem =
-            call.Query.RejectUnknown()
-            ?? (
-                call.Options.Condition is { } header
-                    ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
-                    : null
-            );
+        var problem = call.Query.RejectUnknown() ?? RejectConditionHeader(call);
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -85,6 +79,12 @@ internal static class Transact
         return mustWaitForMemory ? WriteWhenMemoryIsFreeAsync(call, result) : WriteNowAsync(call, result, view);
     }
 
+    /// <summary>Rejects a header such as <c>If-Match</c>; null if the request has none.</summary>
+    private static Problem? RejectConditionHeader(Call call) =>
+        call.Options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
+            : null;
+
     /// <summary>
     /// The transaction is already applied, so its response waits for memory instead of being rejected.
     /// </summary>
@@ -104,15 +104,20 @@ internal static class Transact
         await WriteNowAsync(call, result, view: null);
     }
 
-    /// <summary>Writes the response. It uses the view only until it returns.</summary>
+    /// <summary>Writes the response: at once if it is short, and otherwise in slices, with memory reserved.</summary>
+    /// <remarks>
+    /// Without that memory, a request that only reads is rejected. One that may have written never is, because its
+    /// client must learn the outcome. The view is used only until this method returns.
+    /// </remarks>
     private static ValueTask WriteNowAsync(Call call, Result.Transacted result, IRowReader? view)
     {
         var response = TransactionResults.Format(call.Api, result, view);
         call.SetHeaders(StatusCodes.Status200OK, result.Outcome.Revision);
         call.Response.ContentType = "application/json";
 
-        // The skeleton is the JSON without its rows, which are inserted as it is sent. Here there are none.
-        if (response.IsEmpty)
+        // The response is a skeleton of JSON, into which the rows are inserted as it is sent.
+        var hasNoRows = response.IsEmpty;
+        if (hasNoRows)
         {
             return call.EndAsync(response.Skeleton);
         }
@@ -120,7 +125,6 @@ internal static class Transact
         var rowBytes = TransactionResults.BytesOfRows(result.Outcome);
         if (rowBytes > SliceBytes)
         {
-            // This rejects only a request that changes nothing.
             return call.ReserveResponseOrReject(rowBytes) is { } rejection
                 ? call.RejectAsync(rejection)
                 : SendAsync(call, response, rowBytes);

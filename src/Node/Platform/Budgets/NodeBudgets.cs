@@ -61,24 +61,25 @@ internal sealed class NodeBudgets
         // that no pool covers are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
 
-        // A connection with a request in progress can't be closed for a new one. Such connections count in two pools:
-        // ClientSockets for long-lived requests, and BusySockets for short ones. Together they get less than all client
-        // connections, so some slots always remain for new ones.
+        // A new client must always find a socket. An idle connection can be closed for it, but one with a request in
+        // progress can't. Those count in two pools: ClientSockets for long-lived requests, and BusySockets for short
+        // ones. Of 3,200 client connections, for example, each pool is guaranteed 100, and both together may occupy
+        // 3,000. The other 200 remain for new clients.
         var guaranteedSockets = clientConnections / 32;
         var occupiableSockets = clientConnections - (2 * guaranteedSockets);
 
-        // Short requests are counted only on a crowded port. So it counts as crowded early: at the guaranteed sockets,
-        // or when connections use a quarter of their guaranteed memory.
+        // Short requests are not counted until the port is crowded. That must be well before sockets or memory run out:
+        // at 100 connections in the example, or earlier if they use a quarter of their guaranteed memory.
         var connectionsInQuarterOfMemory = Connections.Guaranteed / ConnectionBytes / 4;
         CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(guaranteedSockets, connectionsInQuarterOfMemory));
 
-        // Busy sockets are limited by the sockets beyond that threshold, and by their memory.
+        // The busy pool gets the sockets beyond that threshold (2,900), or as many as its memory allows.
         var busyThatFitInMemory = BusyConnections.Maximum / ConnectionBytes;
         var maxBusySockets = Math.Max(1, Math.Min(occupiableSockets - CrowdThreshold, busyThatFitInMemory));
 
-        // A caller may exceed its share of a pool while shareWaiverThreshold sockets remain free. That number is low,
-        // so that an application with one token may use nearly all sockets. Every caller needs busy sockets, so more of
-        // those are kept free.
+        // One caller normally gets at most half of a pool, but an application with one token must be able to use nearly
+        // all sockets. So that rule applies only when fewer than shareWaiverThreshold remain: the last 64th of the
+        // client sockets, and the last eighth of the busy sockets, which every caller needs.
         Files = new MemoryBudget("files", occupiableSockets + outgoing, BudgetUnit.Files);
         ClientSockets = Files.AddPool(
             "client-sockets",

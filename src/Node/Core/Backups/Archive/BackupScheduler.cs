@@ -13,9 +13,13 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </summary>
 /// <remarks>
 /// It also starts the <see cref="SegmentArchiver"/>, which saves new revisions in small files (segments) between the
-/// backups, and wakes this task when it needs a listing or a full backup. <c>_archive.Ledger</c> has what the node's
-/// files contain. Recipients are the public keys that backups are encrypted to. A store that is reserved for this
-/// cluster gets a marker file, which a listing writes once the cluster has agreed on its random history id.
+/// backups, and wakes this task when it needs a listing or a full backup. For example, a full backup has the rows at
+/// revision 100, an increment adds 101 to 500, and a segment 501 to 510. Such a store is called an archive.
+/// <para>
+/// <c>_source</c> makes backups from this node's rows, and holds the status report. <c>_archive</c> lists, writes and
+/// removes the files, and its <c>Ledger</c> knows which revisions they have. Recipients are the public keys that
+/// backups are encrypted to.
+/// </para>
 /// </remarks>
 internal sealed partial class BackupScheduler : IAsyncDisposable
 {
@@ -121,6 +125,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         {
             try
             {
+                // A listing also writes the marker file that reserves the store for this cluster. The marker needs the
+                // cluster's random history id, so a new cluster lists again as soon as it has agreed on that.
                 needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanWriteMarker;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
@@ -143,9 +149,10 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Waits for a pause, or until the archiver of segments wakes this loop.</summary>
     private async Task WaitAsync(TimeSpan pause, CancellationToken token)
     {
-        // Without segments, only this loop can notice new recipients, or that the history id has become final.
-        var isWatching = _schedule.Encryption is not null || _archive.LacksMarker;
-        var polls = isWatching && _schedule.ArchiveEvery is null && pause > _pollInterval;
+        // Two things need a round before the pause is over: new recipients, and a marker that can now be written. The
+        // archiver of segments wakes this loop for them. Without it, the loop must poll.
+        var expectsChange = _schedule.Encryption is not null || _archive.LacksMarker;
+        var polls = expectsChange && _schedule.ArchiveEvery is null && pause > _pollInterval;
         using var limit = new TimeLimit(polls ? _pollInterval : pause, _time, token);
         try
         {
@@ -236,9 +243,12 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             : !newest.IsEncrypted || !_schedule.Encryption!.HasFullBackupFor(recipients);
 
     /// <summary>
-    /// Whether a file has another branch name than the next one would get. A node uses such a name while its folder
-    /// has look-alike files of another history, and a restore does not combine files of different branches.
+    /// Whether a file has a branch name that the next file would not get, so that a restore would not combine the two.
     /// </summary>
+    /// <remarks>
+    /// A cluster that restarts from old copies of its disks keeps its history id, but reuses revisions. While the store
+    /// still has files of the abandoned history, the node marks its new files with a branch name.
+    /// </remarks>
     private bool IsOfOtherBranch(ArchivedFile file) =>
         HistoryIds.IsBranch(file.HistoryId) && file.HistoryId != HistoryIds.OfBranch(_source.Branch);
 
@@ -309,6 +319,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             // Make a full backup if one is due, or if the history does not allow an increment.
             using var backup =
                 increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt).ConfigureAwait(false);
+
+            // Let segments build on a full backup while it is still being written.
             _archive.Ledger.SetPendingFull(increment is null ? backup.Header : null);
             _source.UpdateReport(report => report with { Upload = backup });
             return await _archive.SaveAsync(backup, recipients, token).ConfigureAwait(false);

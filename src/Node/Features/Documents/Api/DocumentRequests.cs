@@ -140,10 +140,13 @@ internal static class DocumentRequests
     }
 
     /// <summary>
-    /// Charges a caller with a limit on its reads for the document's rows, which the leader may have loaded for it. A
-    /// follower does not learn of that load, so the node reads its own rows. It does so after the socket has closed:
-    /// earlier, the debt would delay the state that the editor waits for.
+    /// Charges the document's rows to a caller that has a limit on read bytes.
     /// </summary>
+    /// <remarks>
+    /// The leader may have loaded the whole document for this caller, but the caller's node may be a follower, which
+    /// does not learn of that. So the node scans its own copy of the rows, only to have their bytes counted. It does so
+    /// after the socket has closed. Earlier, the charge would delay the state that the editor waits for.
+    /// </remarks>
     public static async ValueTask ChargeLoadAsync(RequestContext request, DocumentName name)
     {
         if (
@@ -154,6 +157,7 @@ internal static class DocumentRequests
             return;
         }
 
+        // The request's view charges each row that it returns. The loop itself only yields to other long reads.
         var pace = request.BeginRead();
         using (var rows = request.ReadRows())
         {

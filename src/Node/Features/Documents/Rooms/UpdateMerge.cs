@@ -30,9 +30,14 @@ internal static class UpdateMerge
     }
 
     /// <summary>
-    /// Splits a state into updates that fit into rows. The first ones have all removals and all items that are not
-    /// stored yet, so that editors get those at once.
+    /// Splits an editor's complete state into updates that each fit into a row. What is new comes first, so that the
+    /// other editors get it at once.
     /// </summary>
+    /// <remarks>
+    /// For example, the rows have the clocks 0 to 899 of a client (<paramref name="stored"/>), and the state has 0 to
+    /// 999. The first part then has 900 to 999 and all removals. The other parts repeat 0 to 899, so that all parts
+    /// together can replace the old rows.
+    /// </remarks>
     /// <returns>Null if a part is still too long.</returns>
     public static List<DocumentUpdate>? Split(DocumentUpdate state, ClockSet stored)
     {
@@ -42,21 +47,27 @@ internal static class UpdateMerge
             return [state];
         }
 
+        // 1. What is new: the items that no row has yet, and all removals.
         var unstoredItems = Join([state.Bytes], known: stored);
         var unstored = WithOutline(unstoredItems.Build(UpdateBuilder.Encode(state.Outline.Removals)));
         List<DocumentUpdate> parts =
             unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
-        // The remaining items are stored already. They are written again, so that the parts can replace the old rows.
-        parts.AddRange(Pack(ItemsOf([state.Bytes], known: unstored.Outline.Items)));
+
+        // 2. All other items of the state, which the old rows have too.
+        var storedItems = ItemsOf([state.Bytes], known: unstored.Outline.Items);
+        parts.AddRange(Pack(storedItems));
         _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
         return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
     }
 
     /// <summary>
-    /// Splits new content that is too long for one row. Yjs holds a client's items back until it has the clocks before
-    /// them. So each client's first clocks (its head) and the removals go into the last part, and editors show nothing
-    /// until they have all parts.
+    /// Splits new content that is too long for one row, so that editors show none of it until they have all parts.
     /// </summary>
+    /// <remarks>
+    /// Yjs holds a client's items back until it has the clocks before them. So each client's first new clocks (its
+    /// head) are sent last, together with the removals. If 900 to 999 are new, the parts may be 910 to 949, 950 to 999,
+    /// and finally the head, 900 to 909.
+    /// </remarks>
     private static List<DocumentUpdate> SplitUnstored(DocumentUpdate unstored)
     {
         var removals = UpdateBuilder.Encode(unstored.Outline.Removals);

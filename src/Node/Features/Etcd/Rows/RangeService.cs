@@ -61,6 +61,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return error ?? EtcdStatus.NoMessage;
         }
 
+        // The client may have delayed its message, so Readmit checks that its token is still valid.
         var invalid = call.Readmit() ?? Check(call, request);
         if ((invalid ?? await reads.PrepareAsync(call, request.Serializable)) is { } rejection)
         {
@@ -116,6 +117,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return rejection ?? Reply.Of(response);
         }
 
+        // Try to buffer the whole response. A rejection for lack of memory is ignored: it leaves the reader unfinished.
         using (var reader = new RangeChunkReader(rows, request))
         {
             _ = await reader.ReadAsync(response, MaxBufferedBytes, call, pace);

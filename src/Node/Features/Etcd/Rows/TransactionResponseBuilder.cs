@@ -13,6 +13,12 @@ internal readonly record struct PendingRead(RangeRequest Range, Action<RangeResp
 /// Builds etcd's responses from the results of a transaction. Each operation's header has the revision at that point:
 /// the old one before the first change, and the new one from then on.
 /// </summary>
+/// <remarks>
+/// The rows that an operation returns are usually in its results. In two cases the log entry leaves the read out: if it
+/// names a past revision, and if the transaction's reads are too large for the entry. The operation then gets a
+/// response without rows and a <see cref="PendingRead"/>, which the caller serves from history. For example, if "get a,
+/// put a, get a" has made revision 8, the first get is read at revision 7, and the second at 8.
+/// </remarks>
 internal sealed class TransactionResponseBuilder
 {
     private readonly HistoryReads? _historyReads;
@@ -23,7 +29,9 @@ internal sealed class TransactionResponseBuilder
     private long _headerRevision;
 
     /// <param name="outcome">What the transaction did.</param>
-    /// <param name="historyReads">The plan for reading from history, if the log entry had no reads.</param>
+    /// <param name="historyReads">
+    /// Null unless all reads were left out of the entry. It says which of them must see the transaction's writes.
+    /// </param>
     public TransactionResponseBuilder(Outcome.Transacted outcome, HistoryReads? historyReads)
     {
         _historyReads = historyReads;
@@ -48,8 +56,9 @@ internal sealed class TransactionResponseBuilder
             // One request of etcd becomes several operations in the log, or none. step.Results is their number.
             var response = Build(step, results.AsSpan().Slice(at, step.Results));
 
-            // A read at a past revision is never in the log entry, and with a plan for history reads, no read is.
-            if (_historyReads is not null || step.Request.RequestRange is { Revision: > 0 })
+            var areAllReadsDeferred = _historyReads is not null;
+            var readsPastRevision = step.Request.RequestRange is { Revision: > 0 };
+            if (areAllReadsDeferred || readsPastRevision)
             {
                 DeferRead(step.Request, response);
             }
@@ -138,7 +147,7 @@ internal sealed class TransactionResponseBuilder
             return;
         }
 
-        // The read names no revision, so the plan says whether it must see the transaction's writes.
+        // The read names no revision. It gets the transaction's own if it must see its writes, else the one before.
         if (range.Revision <= 0)
         {
             range.Revision = _historyReads!.IsAfter(operation) ? _revisionAfter : _revisionBefore;

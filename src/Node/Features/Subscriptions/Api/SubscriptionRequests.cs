@@ -15,8 +15,8 @@ internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription,
 /// </summary>
 /// <remarks>
 /// A deposed leader must not respond from its old state. So a request either saves to the log, which only the leader
-/// can, or confirms the leadership with a round to the majority (<c>confirms: true</c>). <c>Change</c> runs a function
-/// on the subscription's ledger, its state in memory, under its lock.
+/// can, or confirms the leadership with a round to the majority (<c>confirmsLeadership</c>). <c>Change</c> runs a
+/// function on the subscription's ledger, its state in memory, under its lock.
 /// </remarks>
 internal static class SubscriptionRequests
 {
@@ -167,7 +167,8 @@ internal static class SubscriptionRequests
 
         async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
-            // TryFind is false if this node no longer leads. For an unknown name, it is true and finds null.
+            // A null result has the request tried again, at whichever node leads then. TryFind is false if this node no
+            // longer leads. For an unknown name, it is true and finds null.
             if (
                 !await manager.LeadsAsync(confirmsLeadership, cancellation)
                 || !manager.TryFind(name, out var subscription)
@@ -182,12 +183,13 @@ internal static class SubscriptionRequests
             var result = rejection is null ? await step(subscription!, cancellation) : new Result.Rejected(rejection);
             if (result is Result.Rejected && !confirmsLeadership)
             {
-                // A rejection saves nothing, and may come from a deposed leader's stale state. So confirm now.
+                // No save has proved the leadership. A deposed leader may lack a subscription that exists, for example.
+                // So confirm it now, and send the rejection only if that succeeds.
                 context.IsFresh = true;
                 return await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
             }
 
-            // A response after a confirmation is reported as fresh, that is, as the newest.
+            // After a confirmation, the response reports a staleness of zero.
             context.IsFresh = confirmsLeadership && result is not null;
             return result;
         }
