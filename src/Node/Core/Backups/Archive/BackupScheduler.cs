@@ -14,7 +14,8 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <remarks>
 /// It also starts the <see cref="SegmentArchiver"/>, which saves new revisions in small files (segments) between the
 /// backups, and wakes this task when it needs a listing or a full backup. For example, a full backup has the rows at
-/// revision 100, an increment adds 101 to 500, and a segment 501 to 510. Such a store is called an archive.
+/// revision 100, an increment adds 101 to 500, and a segment 501 to 510.
+/// A store that the whole cluster shares is called an archive.
 /// <para>
 /// <c>_source</c> makes backups from this node's rows, and holds the status report. <c>_archive</c> lists, writes and
 /// removes the files, and its <c>Ledger</c> knows which revisions they have. Recipients are the public keys that
