@@ -76,6 +76,9 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <summary>Whether an operator wants the node to stand now.</summary>
     public bool IsCampaignRequested { get; set; }
 
+    /// <summary>How long a poll stays open before it counts as lost.</summary>
+    private TimeSpan PollDuration => timeout * 2;
+
     /// <summary>
     /// The time by which candidates are staggered: about the duration of an election among nearby nodes.
     /// </summary>
@@ -188,7 +191,9 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// </summary>
     public TimeSpan SilentSince(in NodeView view) => Max(view.LastContactAt ?? default, _lastLed?.At ?? default);
 
-    /// <summary>The last known leader, which may be this node; null for none.</summary>
+    /// <summary>
+    /// The last known leader: this node if it has led since it last heard from another leader; null for none.
+    /// </summary>
     public string? LastLeader(in NodeView view) =>
         _lastLed?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
@@ -292,7 +297,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     {
         // The poll is still open. Forget the silent leader one slot after the poll began, so that voters that hang
         // do not keep client requests going to that leader.
-        var pollStartedAt = poll.Deadline - (timeout * 2);
+        var pollStartedAt = poll.Deadline - PollDuration;
         var forgetAt = pollStartedAt + _slot;
         if (view.KnowsLeader)
         {
@@ -320,10 +325,14 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             return new Step.Count(poll.Request.Term, Votes: []);
         }
 
-        // With more than three voters, ask those who voted yes a second time. For example, of five voters, D votes for
-        // E, loses its disk, and follows the old leader A again. Then C votes for E. Now E, D and C would be one
-        // majority, and A, B and D another. But D has forgotten its vote, so it does not confirm it.
-        if (poll.Kind == PollKind.Vote && poll.Majority > 2)
+        // A voter that loses its disk during an election forgets its vote, and could then count in two majorities.
+        // For example, with five voters A to E, of which A is the old leader:
+        //   1. D votes for E, loses its disk, and follows A again. A, B and D are a majority.
+        //   2. C votes for E. E, D and C are a majority too.
+        // So a second poll, the confirmation, asks those who voted yes again, and D fails it. A majority of two needs
+        // none, because it is complete with the first vote of another node.
+        var needsConfirmation = poll.Kind == PollKind.Vote && poll.Majority > 2;
+        if (needsConfirmation)
         {
             // The first of the votes is this node's own.
             _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
@@ -375,7 +384,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         {
             LastContactAt = view.LastContactAt,
             IsBootstrap = isBootstrap,
-            Deadline = now + (timeout * 2),
+            Deadline = now + PollDuration,
             // Until this time a majority is not enough while a response is missing, because that voter may veto the
             // poll. One rejection ends a roll call, and also a bootstrap: it shows that the cluster exists already.
             WaitsForAllUntil = kind switch
@@ -384,7 +393,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
                 PollKind.PreVote when isBootstrap && IsCampaignRequested => now + (_slot * 2),
 
                 // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
-                PollKind.RollCall or PollKind.PreVote when isBootstrap => now + (timeout * 2),
+                PollKind.RollCall or PollKind.PreVote when isBootstrap => now + PollDuration,
                 // Times count from the node's start, so this is the end of its first election timeout.
                 PollKind.RollCall => timeout,
                 _ => default,

@@ -17,6 +17,8 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// 3. IsUndecided   If a member has not reported its version yet, the log records that. Writes pass meanwhile.
 /// 4.               Once all have reported, whoever leads then sets the version.
 /// </code>
+/// Session tokens may include the origin only if it is in the log before every write. So a node's first write waits for
+/// these steps (<see cref="AllowFirstWriteAsync"/>), and the request for a version says whether any write has passed.
 /// <c>leads</c> says whether this node leads and has committed in its term. <c>revision</c> is the last applied one,
 /// and so 0 before the first write.
 /// </remarks>
@@ -199,13 +201,14 @@ internal sealed class StateVersionGate(
             return false;
         }
 
-        // Wait for a raise that is in progress. It may have reported that there is no write yet, so no write may
-        // overtake it.
+        // Another caller's InitializeAsync may be running, and may already have set PrecedesWrites. This write must not
+        // reach the log before that request, so wait for its lock.
         using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
         _hasAllowedWrite = true;
         return true;
     }
 
+    /// <summary>Whether the cluster certainly has no write yet, neither applied nor on its way into the log.</summary>
     private async ValueTask<bool> HasNoWritesAsync(CancellationToken cancellation)
     {
         if (_hasAllowedWrite || !leads())

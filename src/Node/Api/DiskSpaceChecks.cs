@@ -64,8 +64,8 @@ internal static class DiskSpaceChecks
             return full.Detail;
         }
 
-        // MaxMerge is about a twelfth of the free space beyond the working space, so the factor 14 in the message is on
-        // the safe side.
+        // One transaction may use half of the free space beyond the working space, and MaxMerge is a sixth of that. So
+        // the bytes need about 12 times as much free space. The message says 14, to be on the safe side.
         return bytes > MaxMerge(node)
             ? $"the disks have too little free space. "
                 + $"A transaction has {ByteSize.Format(bytes)} or more with the rows that it "

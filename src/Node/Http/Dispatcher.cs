@@ -153,13 +153,13 @@ internal sealed partial class Dispatcher(HttpServices api)
                 CloseAfterResponse(call);
                 await call.RejectAsync(Rejection(bad));
                 return;
+            // The next three cases all mean that the client has disconnected, so no response is sent.
             case OperationCanceledException
             or ConnectionResetException
             or IOException when call.Aborted.IsCancellationRequested:
             // Kestrel fails the read of the body some time before it cancels the request.
             case ConnectionResetException or IOException { Message: StreamWasReset }:
             case { InnerException: ConnectionAbortedException or ConnectionResetException }:
-                // The client has disconnected, so no response is sent.
                 CloseAfterResponse(call);
                 call.Abort();
                 return;

@@ -5,19 +5,20 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Maintains the index with which <see cref="CountQuery"/> counts a range without reading its rows. The index consists
-/// of runs: sorted lists of the keys that a span of revisions added or removed. It is built from the change log, off
-/// the applying thread, so it does not slow down writes. A few thousand changes form a run, and eight runs of one level
-/// merge into one of the next. The shorter runs stay for counts at old revisions, until the floor (the oldest readable
-/// revision) passes them.
+/// of runs: sorted lists of the keys that a span of revisions added (+1) or removed (-1). A count is the sum of those
+/// numbers. The index is built from the change log, off the applying thread, so it does not slow down writes.
 /// </summary>
 /// <remarks>
+/// <see cref="CatchUp"/> has three steps:
+/// <code>
+/// 1. Add     Every few thousand changes form a run of level 0: the revisions 0-10, 10-20, and so on up to 80-90.
+/// 2. Merge   Eight runs of one level merge into one of the next, here 0-80. The chain of the longest runs, 0-80 and
+///            80-90, is the cover. The eight short runs stay, for counts at old revisions.
+/// 3. Drop    Once the floor (the oldest readable revision) has reached 80, those eight are deleted.
+/// </code>
 /// The runs are derived from the history alone, so it is harmless if an older version writes to the store, or a crash
 /// loses the newest runs. A run is stored as one record that describes it, and blocks with its keys. The keys of both
 /// start with a prefix for their kind and the run's name, which sorts by its last revision. For one thread at a time.
-/// <para>
-/// The cover is the chain of the longest runs from revision 0 on. For example, after the runs 0-10, 10-20 and so on up
-/// to 90, the first eight are merged, and the cover is 0-80 and 80-90.
-/// </para>
 /// </remarks>
 internal sealed class CountIndex
 {
@@ -258,25 +259,26 @@ internal sealed class CountIndex
         }
 
         // A merge rewrites all of these runs, so it must drop enough keys to be worth that.
+        // The merged run keeps the level of the oldest one.
         var cancelledKeys = belowFloor.Sum(static run => run.Removed);
         if (cancelledKeys > 0 && cancelledKeys >= belowFloor.Sum(static run => run.Keys) / CancelledShare)
         {
             _ = TryMerge(first: 0, belowFloor.Count, belowFloor[0].Level, shouldStop);
         }
 
-        Trim(belowFloor[^1].End);
+        DeleteUnusedUpTo(belowFloor[^1].End);
         _trimmedUpTo = belowFloor[^1].End;
     }
 
     private void DropAllRuns()
     {
-        // With an empty cover, no run is in use. Trim adds 1 to its argument, which must not overflow.
+        // With an empty cover, every run is unused. The method adds 1 to the revision, which must not overflow.
         _cover.Clear();
-        Trim(long.MaxValue - 1);
+        DeleteUnusedUpTo(long.MaxValue - 1);
     }
 
     /// <summary>Removes the runs up to a revision that a longer one has replaced, and blocks without a run.</summary>
-    private void Trim(long revision)
+    private void DeleteUnusedUpTo(long revision)
     {
         DeleteUnused(CountRun.NameOf(CountRun.RunPrefix, 0), CountRun.NameOf(CountRun.RunPrefix, revision + 1));
         DeleteUnused(CountRun.NameOf(CountRun.BlockPrefix, 0), CountRun.NameOf(CountRun.BlockPrefix, revision + 1));

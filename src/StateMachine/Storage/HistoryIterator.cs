@@ -137,10 +137,11 @@ internal sealed class HistoryIterator : IPastRows
     /// </summary>
     private bool FindVersion()
     {
-        // Ascending, a group is entered at its newest version; descending, at its oldest.
+        // The cursor is on the version at which it has entered the group. That often decides without a lookup:
+        // - Ascending, it is the newest. If that is not after the revision, it is the result, or shows as a tombstone
+        //   that the row was gone by then.
+        // - Descending, it is the oldest. If the row was created after the revision, it did not exist yet.
         var entered = RowRecord.Read(_cursor.Value);
-
-        // If even the newest version is old enough, it is the result. Any other version must be looked up.
         _isLookedUp = _descending || entered.Metadata.Revision > _revision;
         var wasCreatedLater = _descending && entered.Metadata.Created > _revision;
         var wasRemovedEarlier = !_isLookedUp && entered.IsTombstone;
@@ -149,6 +150,7 @@ internal sealed class HistoryIterator : IPastRows
             return false;
         }
 
+        // The lookup is told that the row has no current version, because the caller handles the rows that have one.
         DecodeRowKey();
         return !_isLookedUp || _lookup.FindAt(_rowKey.AsSpan(0, _rowKeyLength), current: RowMetadata.None, _revision);
     }

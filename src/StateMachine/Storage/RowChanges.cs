@@ -16,7 +16,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// </para>
 /// <para>
 /// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
-/// Progress (the records of subscriptions).
+/// Progress (the records of subscriptions, with <c>_deltaCounts</c>). <c>Cleared</c> lists the ranges that were removed
+/// at once, including this entry's. <c>_storedCleared</c> is that list as RocksDB has it.
 /// </para>
 /// </remarks>
 internal sealed partial class RowChanges(
@@ -313,7 +314,10 @@ internal sealed partial class RowChanges(
         Invariant.Holds(metadata.Exists, "what is removed exists");
         var size = TableSizes.Of(rowKey, record);
         sizes.Change(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes));
-        PutTombstone(Supersede(rowKey, metadata, record), revision);
+
+        // The history gets two records in the row's group: the removed version, and a tombstone at this revision.
+        var groupLength = Supersede(rowKey, metadata, record);
+        PutTombstone(groupLength, revision);
         batch.Delete(Family.Rows, rowKey);
         Removed.Add(rowKey);
         // An empty pending row hides the stored one from the entry's later transactions.

@@ -99,8 +99,10 @@ internal static class SpaceReclaim
                 return false;
             }
 
-            // Read the free space again, because the previous rewrite has changed it. A family that does not fit at
-            // once is rewritten in steps, each of which frees its old files.
+            // Read the free space again, because the previous rewrite has changed it. RocksDB rewrites in steps, each
+            // of which frees its old files. So a family that does not fit at once can still be rewritten if each step
+            // fits: the first, which takes all the newest files, and the later ones (MaxStep). It then leaves out the
+            // oldest files that no newer one overlaps.
             var freeSpace = free() - Margin;
             var inSteps = freeSpace < need;
             var lacksSpaceForStep = inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family));

@@ -74,7 +74,8 @@ internal static class ProposalPath
             // The leader must examine a removal of many rows, so it gets the request itself, and not the transaction.
             var forwarded = new ForwardedTransaction(transactions: removesMany ? null : [transaction]);
 
-            // Null means that this node should try again.
+            // This node does not lead, or it led a moment ago and has rejected the proposal (isRejectedHere). A result
+            // of null means that it should try again.
             var result = await Forwarding.TryWriteAsync(
                 request,
                 body: default,
@@ -90,6 +91,10 @@ internal static class ProposalPath
         }
     }
 
+    /// <summary>
+    /// Examines a write that removes no range. It still passes <c>mayRemove</c>, because it may put rows on a lease,
+    /// whose end removes them all in one revision.
+    /// </summary>
     private static ExaminedWrite ExamineSmallWrite(RequestContext request, ReadOnlySpan<byte> transaction) =>
         new(
             Plan: default,

@@ -17,6 +17,14 @@ namespace RaftCluster.Node.Api;
 /// <remarks>
 /// The settings of a table without a leader (<c>Leaderless</c>) have <c>N</c>, the number of replicas of a row. Such a
 /// table is either stored on every voter, and then <c>Partitions</c> is 0, or it is placed: each row is on n members.
+/// For a new table in a cluster with five voters, a request means:
+/// <code>
+/// "n":"all"                          on every voter
+/// "n":3, or "n":5 with partitions    placed, which may first need a raise of the state version
+/// "n":5 without partitions           ambiguous: placed if that needs no raise and the cluster has no read replica
+/// </code>
+/// <see cref="DecideAsync"/> settles that first, because it may have to wait. <see cref="Prepare"/> then builds the
+/// transaction, and <see cref="Conclude"/> the response.
 /// </remarks>
 /// <param name="table">The table's name.</param>
 /// <param name="specified">The definition as the caller sent it.</param>
@@ -152,6 +160,8 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         }
 
         merged = requested;
+
+        // A failed precondition is left to the transaction, which reports it instead of an error in the change.
         return PreconditionHolds(request, existing)
             ? DefinitionChange.Decide(existing.Definition, requested, out merged)
             : null;
@@ -264,10 +274,10 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         // that needs no raise of the state version, and there is no read replica: rows that are placed on one would not
         // be found by a quorum of the voters.
         var cluster = request.Node.Consensus.Status;
-        return cluster.StateVersion >= EntryFormats.OfPlacement
-            && !cluster.Members.Any(static member =>
-                member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
-            );
+        var hasReadReplica = cluster.Members.Any(static member =>
+            member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
+        );
+        return cluster.StateVersion >= EntryFormats.OfPlacement && !hasReadReplica;
     }
 
     /// <summary>

@@ -129,10 +129,12 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
             }
             else
             {
-                // The marks were too many to list. If some are not published yet, continue with the first unpublished
-                // revision.
-                _first = _last > reached ? reached + 1 : 0;
-                _count = _first > 0 ? _count : 0;
+                // The marks were too many to list, so only their span is known. For example, it is 10 to 50, and the
+                // hub has published 40. The caller reads all of 10 to 40, and the span 41 to 50 stays. The count stays
+                // too high as well, so that the next call does not trust _marked either.
+                var hasUnpublishedMarks = _last > reached;
+                _first = hasUnpublishedMarks ? reached + 1 : 0;
+                _count = hasUnpublishedMarks ? _count : 0;
             }
 
             return first;

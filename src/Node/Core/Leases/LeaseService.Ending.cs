@@ -38,8 +38,10 @@ public sealed partial class LeaseService
         {
             var steps = new LargeLeases(_consensus, _store, Budget);
 
-            // maxCost limits the disk bytes of one step. It is unlimited until a rejection names the disk's limit.
-            for (var maxCost = long.MaxValue; IsEnding(tenure, lease); )
+            // maxCost limits the disk bytes of one step. It is unlimited until a rejection names the disk's limit. For
+            // example, if the disk allows 80 MB, the next attempt removes the rows in steps of 40 MB.
+            var maxCost = long.MaxValue;
+            while (IsEnding(tenure, lease))
             {
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
                 if (response is Proposal.NoSpace { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
@@ -82,9 +84,9 @@ public sealed partial class LeaseService
     }
 
     /// <summary>
-    /// Splits leases into groups of at most <see cref="LeaseRecord.MaximumRows"/> rows. A single lease may exceed that.
+    /// Splits leases into groups that each end in one entry. All keys that an entry removes are in memory together, so
+    /// a group may need at most <see cref="LargeLeases.StepMemory"/>. A lease that needs more forms its own group.
     /// </summary>
-    /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
     private List<List<DueLease>> GroupByMemory(List<DueLease> leases)
     {
         var groups = new List<List<DueLease>>();

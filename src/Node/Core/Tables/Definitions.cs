@@ -94,16 +94,17 @@ internal sealed class Definitions
         lock (_gate)
         {
             _cachedBytes += table.Bytes - (_cache.GetValueOrDefault(name)?.Bytes ?? 0);
-            // The existing tables alone may exceed the budget. Measure them, or the cache would be cleared over and
-            // over.
+
+            // The cache is not notified when a table is dropped, so it clears itself when it is too large: a quarter of
+            // the budget above the budget. If the existing tables alone need more than the budget, that would clear it
+            // over and over, so the quarter then counts from their size.
             if (rows is not null && _cachedBytes > MaxBytes)
             {
                 _liveBytes = BytesIn(rows);
             }
 
-            // The cache is not notified when a table is dropped. It clears itself when it holds much more than the live
-            // tables need.
-            if (_cachedBytes > Math.Max(MaxBytes, _liveBytes) + (MaxBytes / 4))
+            var maxCachedBytes = Math.Max(MaxBytes, _liveBytes) + (MaxBytes / 4);
+            if (_cachedBytes > maxCachedBytes)
             {
                 _cache.Clear();
                 _cachedBytes = table.Bytes;

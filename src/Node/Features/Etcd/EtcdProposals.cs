@@ -14,10 +14,10 @@ namespace RaftCluster.Node.Features.Etcd;
 internal sealed class EtcdProposals(NodeServices api)
 {
     /// <summary>
-    /// The etcd call that is sent if raising the revision must be forwarded to the leader. Listing the members serves
-    /// for that: any token may call it, and the leader reaches revision 1 before it responds.
+    /// A follower may have to leave the raise to revision 1 to the leader, but etcd's API has no method for that. So it
+    /// asks the leader for the list of members: any token may do that, and the leader raises before it responds.
     /// </summary>
-    private static readonly LeaderMethod _members = new(
+    private static readonly LeaderMethod _listMembersToRaise = new(
         "Cluster/MemberList",
         MemberListResponse.Parser,
         IsRepeatable: true
@@ -119,7 +119,7 @@ internal sealed class EtcdProposals(NodeServices api)
     /// <summary>Raises the cluster to revision 1, and waits until this node has applied that.</summary>
     private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
-        _ = call.ForwardAs(_members, new MemberListRequest { Linearizable = true });
+        _ = call.ForwardAs(_listMembersToRaise, new MemberListRequest { Linearizable = true });
         var (outcome, rejection) = await ProposeAsync(
             EntryCodec.EncodeTransaction(Compaction.Of(revision: 1, raises: true)),
             call
@@ -130,7 +130,8 @@ internal sealed class EtcdProposals(NodeServices api)
             (outcome, rejection) = await GrantAndEndAsync(call);
         }
 
-        // A status with a response is no failure: the leader has handled the forwarded call, and there is no outcome.
+        // There are three cases. With an outcome, the proposal has succeeded. A status with a Response is no failure:
+        // the leader has listed the members, and so has reached revision 1. Any other status is a failure.
         if (rejection is { Response: null })
         {
             return rejection;

@@ -88,9 +88,11 @@ internal static class WhoAmI
         }
 
         // A JWT that is limited to scopes may monitor only if a rule for all rows allows that, so it is listed
-        // separately. Only JWTs have RuleNotes.
+        // separately. Only JWTs have RuleNotes, and their WhyNoRights is null if the rules gave any right. Without has
+        // the capabilities that the caller lacks.
         var isLimitedJwtWithRights = reader is { RuleNotes.WhyNoRights: null, IsLimited: true };
-        if (isLimitedJwtWithRights && !reader.Without.HasFlag(Capability.Monitor))
+        var mayMonitor = !reader.Without.HasFlag(Capability.Monitor);
+        if (isLimitedJwtWithRights && mayMonitor)
         {
             WriteRight(json, Right.Monitor, on: []);
         }

@@ -111,11 +111,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Fences and lease ids derive from revisions, and the new cluster must not reuse those of the old one. So
-        // raise the revision, or add an offset to new ids, which an old state version can't do. The same step records
-        // that etcd's clients have used the cluster.
+        // 3. Fences and lease ids derive from revisions. If the backup ends at revision 100, the old cluster may have
+        // given out the fence 150, which the new one must not repeat. So RevisionRaise.Run either raises the revision,
+        // or stores an offset that is added to new ids. It also records that etcd's clients have used the cluster. An
+        // old state version has no offset, so without a raise or such clients there is nothing to write.
         var raises = RaisesRevision ?? last.EtcdClients;
-        var changesRows = RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients;
+        var movesIds = RevisionRaise.KeepsIdsApart(raises, last.StateVersion);
+        var changesRows = movesIds || last.EtcdClients;
         var start = changesRows
             ? RevisionRaise.Run(
                 rowsFolder,

@@ -78,20 +78,22 @@ internal sealed class ArchiveLedger
 
     /// <summary>The revision that the next segment builds on; null if a full backup must come first.</summary>
     /// <param name="isInHistory">Whether the node still has all revisions after a given one.</param>
+    /// <remarks>
+    /// It is usually the archived revision, where the last segment ends. There are two exceptions. If segments reach
+    /// 100, and a full backup has 120, the next segment still builds on 100, so that 101 to 119 can be restored too.
+    /// And if the history no longer has what follows the files, it builds on a full backup that is being written.
+    /// </remarks>
     public long? NextSegmentBase(Func<long, bool> isInHistory)
     {
         lock (_gate)
         {
             var archived = ArchivedRevision;
-
-            // If a full backup has overtaken the last segment, continue after that segment, so that the revisions in
-            // between are saved too.
             var overtakenSegment = _lastSegmentRevision < archived ? _lastSegmentRevision : null;
 
             // What the files will restore once the full backup that is being written is complete.
             long? afterPendingFull = _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null;
 
-            // The usual base is the archived revision. Take the first candidate that the node's history still has.
+            // Take the first candidate that the node's history still has.
             long?[] candidates = [overtakenSegment, archived, afterPendingFull];
             return Array.Find(candidates, candidate => candidate is { } since && isInHistory(since));
         }

@@ -198,8 +198,9 @@ internal sealed class Room
         var write = _queue.Next();
         if (write is { Updates.Count: > 0 })
         {
-            // The witness is a row that must still exist, so that the write does not bring back a removed document. One
-            // of the room's latest rows most likely does.
+            // The document may be removed before this write is applied, and the write must not bring it back. So it is
+            // conditional on one of the document's rows, the witness. Prefer a row that this room has just written,
+            // which is the least likely to have been folded away.
             write.Witness = _awaitingCommit.Keys.FirstOrDefault() ?? _rows.AnyId;
             _awaitingCommit.Add(write.Id, write);
         }

@@ -11,6 +11,15 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// one log entry. If its reads are too large for the entry, it is proposed again without them, and they are served from
 /// history afterwards.
 /// </summary>
+/// <remarks>
+/// For example, a transaction puts one key, and reads a range of 50 MB:
+/// <code>
+/// 1. WriteAsync      The entry is rejected with a status that has ExceedsEntryLimit. Nothing is applied.
+/// 2. ReserveAsync    The read runs once on the current rows, only to reserve the memory for its response.
+/// 3. WriteAsync      The put is proposed alone (HistoryReads). The response lists the read as pending.
+/// 4. CompleteAsync   The read runs on the history, and fills its part of the response.
+/// </code>
+/// </remarks>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the writes.</param>

@@ -38,8 +38,9 @@ internal sealed partial class WatchStream
                 // The protocol has no rejection for this request, so a caller over its rate limit is slowed instead.
                 _ = await call.PauseAsync(Limit.Requests);
                 call.Account?.Charge(Limit.Requests, 1);
-                // The progress must cover the writes that this node has acknowledged. It is sent at the end of a round,
-                // and 0 would mean that none is requested.
+                // The progress must cover the writes that this node has acknowledged. Only the revision is noted here,
+                // and the serving task responds after it has sent the events. It takes 0 for no request, so note at
+                // least 1.
                 await api.Session.CatchUpAsync();
                 _requestedProgress = Math.Max(1, api.Store.Applied.Revision);
                 break;
@@ -70,6 +71,7 @@ internal sealed partial class WatchStream
             request.Key = ByteString.CopyFrom(0);
         }
 
+        // AdmitWatch checks the caller's limits. Both return the reason for a rejection, or null.
         if ((ValidateWatch(request) ?? AdmitWatch()) is { } reason)
         {
             memory.Dispose();

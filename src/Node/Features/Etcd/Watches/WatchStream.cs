@@ -19,6 +19,11 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// </list>
 /// Only the serving task writes, so a progress notification can never overtake an event.
 /// </summary>
+/// <remarks>
+/// This part has the serving task. The others are Receiving (the receiving task), Requests (step 2), Progress (step 4)
+/// and Limits. <c>_requestedProgress</c> is the revision at which the client asked for progress; 0 if it is not waiting
+/// for any. Each watch after the first takes a slot in its caller's limit of open requests, until <c>ReleaseSlots</c>.
+/// </remarks>
 internal sealed partial class WatchStream(
     NodeServices api,
     EtcdHeaders headers,
@@ -92,6 +97,7 @@ internal sealed partial class WatchStream(
         var receiving = ReceiveAsync(end.Token);
         try
         {
+            // Nothing completes _wakeUps, so only a return or a cancellation leaves these loops.
             while (true)
             {
                 await foreach (var _ in _wakeUps.Reader.ReadAllAsync(call.Aborted))
@@ -130,6 +136,8 @@ internal sealed partial class WatchStream(
 
         api.Get<EtcdMeters>().AddWatches(-_watches.Count);
         ReleaseSlots(remainingWatches: 0);
+
+        // A watch that was still being created is not in the list, so its memory is released here.
         _newestWatchMemory?.Dispose();
     }
 

@@ -8,6 +8,15 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// the first reader of the change log skips its events, and this class records from where. When the lane is empty, a
 /// second reader (<see cref="LaneRefill"/>) goes back and reads them. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// A parked lane is either waiting or refilling. For example, the event of key A at revision 5 keeps failing:
+/// <code>
+/// 1. Park          A waits from revision 8. The first reader skips A's events at 8 and 12, and goes on to 20.
+/// 2. OnLeft        The event of 5 is finished. A is a candidate: its lane may be empty now.
+/// 3. BeginRefill   It is empty, so A is refilling. The second reader starts at 8, and A accepts its events.
+/// 4. Advance       The second reader reaches 20 too. A lacks nothing, and is no longer parked.
+/// </code>
+/// </remarks>
 internal sealed class ParkedLanes
 {
     // For each lane, the first position whose events the window does not have.
@@ -20,7 +29,7 @@ internal sealed class ParkedLanes
     private readonly HashSet<ulong> _refilling = [];
     private EventPosition _reached;
 
-    // The other lanes, oldest first.
+    // The parked lanes that are not refilling, oldest first.
     private readonly SortedSet<(EventPosition From, ulong Lane)> _waiting = [];
 
     // The lanes that were parked, began to refill or were forgotten since the last save.

@@ -149,7 +149,9 @@ internal sealed partial class Subscription
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
 
-        // Whether a limit forbids further new letters: this subscription's own, or the quota of the token that owns it.
+        // A new letter must pass two limits. The subscription's own is checked before the event is rendered. The quota
+        // of the token that owns it is checked afterwards, because that needs the length. Once either is reached, this
+        // batch takes no further new letter.
         var isAtLimit = false;
         // Stop when the batch is full, or when the renderer was denied the memory for an event.
         foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, DeniedBytes: 0 }))
@@ -205,7 +207,7 @@ internal sealed partial class Subscription
         var tableQuota = _services.Tables.FindWithQuota(rows, table, rows.Position.Revision)?.Definition.MaxBytes;
         if (_services.LetterQuota.TryAdd(_letters, table, tableQuota, bytes) is { } exceeded)
         {
-            Change(ledger => PauseForLetters(ledger, exceeded));
+            Change(ledger => PauseUnlessReplaying(ledger, exceeded));
             return false;
         }
 
@@ -230,7 +232,7 @@ internal sealed partial class Subscription
     }
 
     /// <summary>Pauses the subscription, unless a replay is running, which frees quota.</summary>
-    private static void PauseForLetters(Ledger ledger, string reason)
+    private static void PauseUnlessReplaying(Ledger ledger, string reason)
     {
         if (ledger.Window.Letters.Count == 0 && ledger.RedeliveredLetters.Count == 0)
         {

@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// The window belongs to <c>_ledger</c>, the delivery state, which <c>_gate</c> guards. The signal <c>_readNeeded</c>
 /// wakes the reading task, and <c>_eventsReady</c> wakes the requests that wait for it.
 /// </para>
+/// <para>
+/// A request must not report "no events" only because the reader lags. For example, the store is at revision 20, and
+/// the reader sleeps at 17. <see cref="CatchUpAsync"/> sets <c>_awaitedRevision</c> to 20, and wakes the reader. That
+/// reads on, sets <c>_caughtUpRevision</c> to 20, and wakes the request.
+/// </para>
 /// </content>
 internal sealed partial class Subscription : IEventSink
 {
@@ -99,8 +104,9 @@ internal sealed partial class Subscription : IEventSink
             var needed = _readNeeded.Next;
             var awaited = Volatile.Read(ref _awaitedRevision);
 
-            // The parked lanes (keys whose events were skipped while they were blocked) come first, because their
-            // events are the oldest.
+            // There are two readers. The refill goes back for the events that were skipped while their key was blocked
+            // (see ParkedLanes). It comes first, because those are the oldest. The other reader continues with the new
+            // changes. Each returns whether it has more to read.
             var hasMore = HasCapacityToRead() && await refill.ReadAsync(reader.Next, Stopped);
             hasMore |= HasCapacityToRead() && await reader.ReadAsync(awaited, Stopped);
             if (hasMore)

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// A running subscription on the leader. This part writes its progress and its dead letters to the Raft log, so that a
 /// new leader continues from there. It saves at each tick, and when a request needs it (<see cref="SaveAsync"/>).
 /// <para>
+/// A save normally happens only if the ledger's <c>Version</c> has risen, as after a claim or a delivery. Reading past
+/// changes that are no events of this subscription moves only its position. That must be saved too, or the subscription
+/// would hold their history, but it is less urgent: only a save with <c>savesPosition</c> looks for it.
+/// </para>
+/// <para>
 /// The ledger is the delivery state in memory. <c>WithLedger</c> reads it under its lock, and <c>Change</c> changes it.
 /// A dead letter is one row, plus further rows (its pieces) with a copy of its event. <c>_mustRecount</c> is set while
 /// a write of letters has an unknown outcome, so that the next save counts the stored ones again.
@@ -120,7 +125,8 @@ internal sealed partial class Subscription
             var hasLetters = Change(static ledger =>
                 ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any()
             );
-            // Letters to write or remove force a save too. A save that fails is repeated at a later tick.
+            // Letters to write or remove may not raise the version either, so they need the same kind of save. One that
+            // fails is repeated at a later tick.
             _ = await SaveAsync(Stopped, savesPosition || hasLetters);
         }
     }

@@ -42,7 +42,10 @@ internal sealed record SubscriptionServices(
 /// </summary>
 /// <remarks>
 /// This part loads the subscription and hands events out. Subscription.Reading.cs fills the window and reports the
-/// status, Subscription.Saving.cs writes to the log, and Subscription.Letters.cs prepares dead letters.
+/// status, Subscription.Saving.cs writes to the log, and Subscription.Letters.cs prepares dead letters. Of their
+/// fields, this part uses <c>_isLost</c> (history that was not delivered yet is gone), <c>_waitsForCapacity</c> (the
+/// reader has stopped at a full window), <c>_saved</c> (the state at the last save) and <c>_letters</c> (the count and
+/// bytes of the dead letters). <c>WithLedger</c> reads the ledger under the lock <c>_gate</c>.
 /// </remarks>
 #pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed partial class Subscription : IDeliveries
@@ -89,17 +92,17 @@ internal sealed partial class Subscription : IDeliveries
         var history = services.Consensus.HistoryId;
         // A subscription from before state version 6 keeps the shared form of event ids, which its receivers know.
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
-        _start = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
-        _saved = new SavedState(_start.Reached, _start.Next, Version: 0);
+        var progress = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
+        _saved = new SavedState(progress.Reached, progress.Next, Version: 0);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
         // The ledger uses the cluster's clock. With this node's wall clock, a retry timed after a jump ahead would wait
         // for as long as the jump.
-        _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
+        _ledger = new Ledger(row.Definition, progress, services.Consensus.Clock, _windowBudget);
 
         // The ledger has the saved events now. Keep only the position, where the reader of the change log starts.
-        _start = _start with
+        _start = progress with
         {
             Reached = _ledger.Window.NextNeeded,
             Open = [],
