@@ -33,14 +33,16 @@ public abstract record MemberChange(string Id)
     internal sealed record Raise(int StateVersion) : MemberChange("")
     {
         /// <summary>
-        /// A new cluster, which has no state version yet, gets the newest one that all its members can apply, even
-        /// beyond the requested one. This is the upper limit for that.
+        /// Matters only for a new cluster, which gets the newest version that all its members can apply, up to this
+        /// limit. For example, if 4 is requested, all members can apply 6, and the limit is 5, it gets 5. The limit is
+        /// the version of the release that created the cluster, so that a downgrade to that release stays possible.
         /// </summary>
         public int MaximumIfNew { get; init; } = int.MaxValue;
 
         /// <summary>
-        /// Whether the cluster has no write, and none is proposed until this is decided. A new cluster records that in
-        /// its configuration.
+        /// Whether this change is certain to reach the log before the cluster's first write. With its first version, a
+        /// new cluster draws the random number that identifies its history. Session tokens may include that number only
+        /// if no write came before it.
         /// </summary>
         public bool PrecedesWrites { get; init; }
     }

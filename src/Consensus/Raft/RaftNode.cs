@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
 /// DotNext's Raft node, running on this project's log and transport. It exposes the library's protected request
-/// handlers to the transport, and adds control over elections and the list of members.
+/// handlers to the transport, and adds control over elections and the list of members. The library's own timer never
+/// starts an election: this project decides when, and calls <see cref="CampaignAsync"/>.
 /// </summary>
 /// <remarks>
 /// From the base class: <c>AuditTrail</c> is the log, a <see cref="PersistentLog"/>. In standby mode a node follows,
@@ -316,15 +317,17 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     public ValueTask<bool> OnResignAsync(CancellationToken token) => ResignAsync(token);
 
     /// <summary>
-    /// Whether the entries would replace committed ones. No leader with this node's history sends such entries.
+    /// Whether the entries would replace committed ones. Only a leader of another history sends such entries, as when a
+    /// majority has lost its disks and started a new cluster, which counts its terms and indexes from 1 again.
     /// </summary>
     private bool ReplacesCommitted(LogEntry[] entries)
     {
         var committed = Math.Max(Math.Max(FirstWriteIndex, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
-            // An entry differs if the log has another term at its index (Contradicts). But two histories can have the
-            // same terms, so also check that the entry at the index of this node's first write is a write.
+            // Usually the log has another term at the entry's index (Contradicts). But the terms may happen to match.
+            // For example, this node's first write is entry 3 of term 1, and the leader's entry 3 of term 1 is an empty
+            // one. So at that index, also check that the entry is a write.
             var lacksWrite = entries[at].Index == FirstWriteIndex && entries[at].Kind != LogEntryKind.Command;
             if (lacksWrite || (AuditTrail is PersistentLog log && log.Contradicts(entries[at])))
             {

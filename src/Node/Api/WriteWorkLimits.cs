@@ -51,6 +51,7 @@ internal static class WriteWorkLimits
         Deadline deadline
     )
     {
+        // This keeps ChargeAsync from measuring the write a second time.
         request.IsWriteCharged = true;
         if (!TransactionWork.MayTakeLong(transactions))
         {
@@ -71,7 +72,8 @@ internal static class WriteWorkLimits
         // work.
         foreach (var _ in transactions.SelectMany(work.Add).Prepend(true))
         {
-            // Limited is the work that a short request can multiply, as by naming one range a hundred times.
+            // The maximum applies only to the part of the work that a short request can multiply (Limited), as by
+            // naming one range a hundred times. Other limits bound the rest.
             if (work.Limited > TransactionWork.Maximum || deadline.IsExpired)
             {
                 problem = deadline.IsExpired ? Busy : _tooMuch;
@@ -130,7 +132,10 @@ internal static class WriteWorkLimits
         return examined;
     }
 
-    /// <summary>Checks parsed transactions. One that can't be bound is skipped here and rejected later.</summary>
+    /// <summary>
+    /// Like <see cref="CheckAsync"/>, for transactions that are only parsed. It first binds them: checks them against
+    /// their tables' definitions, and fills in defaults. One that fails that is skipped here, and rejected later.
+    /// </summary>
     public static ValueTask<Problem?> CheckInputsAsync(
         RequestContext request,
         IReadOnlyList<TransactionInput> inputs,
@@ -187,12 +192,14 @@ internal static class WriteWorkLimits
     /// <summary>Records a measurement for the write throttle, and charges it to the caller.</summary>
     private static void Record(RequestContext request, TransactionWork work, bool isRejected)
     {
-        // Convert the rows that are visited (Total), rewritten and read to one unit: committed bytes.
+        // The throttle counts committed bytes, so convert three costs to those: the rows that are visited (Total), the
+        // rows that are changed in part and so stored again in full (RewrittenBytes), and the rows that are read.
         var bytes = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
         request.Work = Math.Max(request.Work, bytes);
 
-        // ChangedBytes counts a row as often as it is changed, and RewrittenBytes counts it once. A rejected write
-        // changes nothing, but the measurement has read each of those rows once.
+        // The caller pays for each read of a row (ExaminedBytes), and for each change. For example, three patches of
+        // one row of 1 KiB cost 3 KiB (ChangedBytes). If they are rejected, they cost only the 1 KiB that the
+        // measurement has read (RewrittenBytes).
         request.ChargeRows(work.ExaminedBytes, isRejected ? work.RewrittenBytes : work.ChangedBytes);
     }
 

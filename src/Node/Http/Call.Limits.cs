@@ -20,7 +20,8 @@ internal sealed partial class Call
     // Whether another node or site has forwarded the request, and needs its cost in the response.
     private bool _reportsCost;
 
-    // The bytes of the rows that the request has read and rewritten, and of the response that were counted so far.
+    // The bytes counted so far: of the rows that the request has read, of the rows that it has changed in part, which
+    // are stored again in full, and of its response.
     private long _readBytes;
     private long _rewrittenBytes;
     private long _sentBytes;
@@ -79,7 +80,11 @@ internal sealed partial class Call
     }
 
     /// <inheritdoc/>
-    /// <remarks>A request pays for the rows that it reads or for its response, whichever is longer.</remarks>
+    /// <remarks>
+    /// A request pays for the rows that it reads or for its response, whichever is longer. Both grow in steps, so each
+    /// step pays only for what it adds beyond the other total. For example, rows of 100 bytes cost 100, and a response
+    /// of 130 bytes then costs 30 more. The account ignores a negative amount.
+    /// </remarks>
     public override void ChargeRows(long read, long rewritten)
     {
         var totalRead = Interlocked.Add(ref _readBytes, read);

@@ -226,7 +226,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     private Problem? AdmitConditionalWrite(Call call) =>
         Verbs[call.Verb].Kind == RequestKind.Write && call.Options.Condition is not null ? call.AdmitRead() : null;
 
-    private Problem? RejectReplicaOptions(Call call) => AcceptsReplicaOptions ? null : TableDispatch.RejectLeaderlessOptions(call);
+    private Problem? RejectReplicaOptions(Call call) =>
+        AcceptsReplicaOptions ? null : TableDispatch.RejectLeaderlessOptions(call);
 
     // A request that may stay open for long needs memory from the budget for such requests.
     private Problem? ReserveIfLongLived(Call call) =>

@@ -18,10 +18,11 @@ namespace RaftCluster.Node.Http;
 /// <summary>The paths of the core. The OpenAPI document is generated from them and those of the features.</summary>
 /// <remarks>
 /// Each verb has a handler and an OpenAPI description. <c>Open</c> marks a verb whose requests may stay open for long,
-/// and <c>Exempt</c> one that no rate limit rejects. <c>Audited.As</c> records its requests in the audit log.
-/// <c>TableDispatch.Table</c> has one handler for tables with a leader, and one for those without. A right that a route
-/// does not specify is the administrator's. <c>CheckScope</c> checks a token that is limited to some tables or keys,
-/// and <c>ForSites</c> admits the tokens of other sites. The part <c>Matching</c> finds a request's route.
+/// and <c>Exempt</c> one that renews or releases something, and so has a rate limit of its own. <c>Audited.As</c>
+/// records its requests in the audit log. <c>ByKindOfTable</c> takes one handler for tables with a leader, and one for
+/// those without. A right that a route does not specify is the administrator's. <c>CheckScope</c> checks a token that
+/// is limited to some tables or keys, and <c>ForSites</c> admits the tokens of other sites. The part <c>Matching</c>
+/// finds a request's route.
 /// </remarks>
 internal static partial class Routes
 {
@@ -84,7 +85,10 @@ internal static partial class Routes
         Get(TableDispatch.ByKindOfTable(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
         Put(TableDispatch.ByKindOfTable(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
         Patch(TableDispatch.ByKindOfTable(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable),
-        Delete(TableDispatch.ByKindOfTable(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable)
+        Delete(
+            TableDispatch.ByKindOfTable(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync),
+            RowSpec.DeleteInTable
+        )
     )
     {
         AcceptsReplicaOptions = true,

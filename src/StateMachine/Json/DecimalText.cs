@@ -108,7 +108,10 @@ internal readonly struct DecimalText
                 $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}"
             );
 
-    /// <summary>A hash that is the same for equal numbers.</summary>
+    /// <summary>
+    /// A hash that is the same for equal numbers. It hashes the digits without trailing zeros, and mixes the sign and
+    /// the magnitude into the seed, so that 25, -25 and 250 differ.
+    /// </summary>
     public ulong CanonicalHash(ulong seed) =>
         XxHash3.HashToUInt64(_digits.AsSpan().TrimEnd((byte)'0'), (long)seed + (Sign() * ((4 * Magnitude) + 1)));
 

@@ -60,7 +60,7 @@ internal static class ChoiceCodec
         }
     }
 
-    // A lease's id is the transaction's revision, so a transaction can create only one.
+    // A new lease's id derives from the transaction's revision, so a transaction can create only one.
     private static void CheckLeases(ImmutableArray<Operation> branch)
     {
         var newLeases = 0;

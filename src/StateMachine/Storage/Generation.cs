@@ -126,7 +126,11 @@ internal sealed class Generation : IDisposable
     }
 
     /// <summary>Moves some rows of the oldest cleared range into the history. Called between entries.</summary>
-    /// <inheritdoc cref="Settlement.Step"/>
+    /// <param name="withVersions">
+    /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
+    /// </param>
+    /// <param name="max">The maximum number of rows to process.</param>
+    /// <param name="rows">The number of rows processed.</param>
     public void Settle(bool withVersions, long max, out int rows) =>
         _changes.OnSettled(
             new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows)

@@ -7,9 +7,14 @@ namespace RaftCluster.StateMachine.Storage;
 /// first family.
 /// </summary>
 /// <remarks>
-/// For example, a row was written at the revisions 5, 9 and 14, and revision 6 is requested. Former has the version of
-/// 9 under 14, and the version of 5 under 9, so two steps lead there. Each Find method returns whether it has found a
-/// version, which is then in <see cref="Value"/>.
+/// Most versions are in Former, which is faster to write. History has every eighth version, long rows, and the last
+/// version before a delete, so that a search needs few steps.
+/// <para>
+/// For example, a row was written at the revisions 5, 9 and 14, and revision 6 is requested. The search starts at the
+/// nearest newer version in History, or else at the current one, of 14. Former has the version of 9 under 14, and the
+/// version of 5 under 9, so two steps lead there. If Former lacks a step, the search looks in History.
+/// </para>
+/// Each Find method returns whether it has found a version, which is then in <see cref="Value"/>.
 /// </remarks>
 /// <param name="view">The view to read in.</param>
 /// <param name="end">

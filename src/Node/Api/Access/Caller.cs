@@ -12,9 +12,14 @@ namespace RaftCluster.Node.Api;
 /// access is allowed.
 /// </summary>
 /// <remarks>
-/// A caller has one right and one list of scopes. Roles can give it more to read than to write, or the reverse, so it
-/// may carry two further callers. With roles that read <c>a/</c> and write <c>a/b/</c>, <see cref="Reader"/> covers
-/// <c>a/</c>, while <see cref="Writer"/> and the caller itself cover <c>a/b/</c>.
+/// A caller has one right (such as read, write or admin) and one list of scopes (tables or key prefixes). That is all
+/// that most tokens need, and <see cref="Reader"/>, <see cref="Writer"/> and <see cref="WithoutRoles"/> are then null.
+/// <para>
+/// A token may also have roles from etcd's API, which can let it read other rows than it writes. One list can't express
+/// that, so there is a variant of the caller for each use. With roles that read <c>a/</c> and write <c>a/b/</c>,
+/// <see cref="Reader"/> covers <c>a/</c>, and <see cref="Writer"/> covers <c>a/b/</c>. The caller itself covers only
+/// what both allow: <c>a/b/</c>.
+/// </para>
 /// </remarks>
 /// <param name="Name">The token's name, or <c>ISSUER:SUBJECT</c> for a JWT.</param>
 /// <param name="Right">What it may do.</param>
@@ -48,7 +53,10 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>The rows that it is limited to, if it <see cref="IsLimited"/>.</summary>
     public ImmutableArray<Scope> On { get; private init; } = On;
 
-    /// <summary>Whether it has access only to the rows in <see cref="On"/>, which may be empty.</summary>
+    /// <summary>
+    /// Whether it has access only to the rows in <see cref="On"/>. An empty list means all rows in the constructor, but
+    /// no rows in <see cref="LimitedTo"/>. This tells the two apart.
+    /// </summary>
     public bool IsLimited { get; private init; } = !On.IsEmpty;
 
     /// <summary>The caller with only the token's rights, without its roles; null when no role adds to them.</summary>

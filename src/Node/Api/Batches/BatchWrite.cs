@@ -74,13 +74,14 @@ internal static class BatchWrite
 
         var decisions = new Task<Decision>[items.Length];
 
-        // A patch of a merged row is checked against a limit of MaxItems elements, but only in the stored row. Each
-        // element takes at least a byte, so unapplied items of this length can add at most a quarter of the limit.
+        // A merged row of a shared table may have at most MaxItems elements. A patch is checked against the stored row,
+        // which lacks what the batch's unapplied items add. So count their bytes for each row, and let a patch wait for
+        // them once they exceed a quarter of that limit. Bytes will do, because an element takes at least one.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
-            // A large removal gets an entry of its own, between the items before it and those after it. Add returns
-            // true for a patch whose row has too many unapplied bytes.
+            // Two kinds of items wait until all earlier ones are applied: such a patch, for which Add returns true, and
+            // a large removal, which needs a log entry of its own. The later items then wait for the removal.
             var isLarge = IsLargeRemoval(request, items[at]);
             var mustWaitForEarlierItems = growth.Add(items[at]) || isLarge;
             if (mustWaitForEarlierItems)

@@ -259,9 +259,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// </summary>
     private async Task<Result> ConfirmAsync(OperationResult.LockHeld held, long revision)
     {
-        // A lease's id is the revision that created it, so this asks whether this very attempt has created it. A replay
-        // is the stored outcome of an earlier request, whose lease may have expired since, even if it is newer than
-        // the rows that this leader had when it prepared the attempt.
+        // A new lease can't have expired, so it needs no renewal. Its id is usually the revision that created it, which
+        // shows whether this attempt did. Any other lease is renewed below, which is always safe. That includes the
+        // lease in a replay (the stored outcome of an earlier request), because it may have expired since.
         var isNewLease = !_request.IsReplayed && held.Lease == revision && held.Lease > _revisionAtPrepare;
         if (isNewLease)
         {

@@ -60,7 +60,8 @@ internal sealed class DroppedHistory : IDisposable
     {
         var newest = _hub.Store.Read();
 
-        // The oldest revision itself is not enough, because the rows from before its changes may be gone.
+        // A change is read with the row as it was before. After a compaction up to revision 100, the newest view has
+        // the changes of 100, but may lack those earlier rows. So for 100 itself, a retained view is preferred too.
         if (revision > newest.OldestRevision)
         {
             return newest;

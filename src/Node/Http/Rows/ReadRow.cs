@@ -27,8 +27,9 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     }
 
     /// <summary>
-    /// Checks that the caller may read the row. A caller that gets the table of tokens without the hashes of passwords
-    /// needs no further right.
+    /// Checks that the caller may read the row. The table of tokens is a special case, because it has the hashes of
+    /// passwords, and the usual check would reject an ordinary reader. A reader without scopes may read it here,
+    /// because the response leaves those hashes out (<c>HidesPasswords</c>).
     /// </summary>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.HidesPasswords(request, table)

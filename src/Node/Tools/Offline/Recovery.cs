@@ -19,9 +19,13 @@ namespace RaftCluster.Node.Tools.Offline;
 /// are first saved in a subfolder.
 /// </summary>
 /// <remarks>
-/// The replicas of tables without a leader outlive the recovery. So the folder also gets a lineage, which names the old
-/// history and the fork: the last revision that the new history shares with it. By that, a replica knows which of its
-/// tables still exist.
+/// It has two steps. <see cref="RewriteIdentity"/> makes the folder that of the new cluster. <see cref="ForkAsync"/>
+/// then records the fork: the last revision that the new history shares with the old one.
+/// <para>
+/// The fork is for the replicas of tables without a leader, which outlive the recovery. For example, the chosen log
+/// ends at revision 100, and another node has a replica of a table that was created at 105. The fork 100 tells that
+/// node that the table no longer exists. It is stored in the lineage, the list of the cluster's former histories.
+/// </para>
 /// </remarks>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 {
@@ -114,7 +118,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 .GetResult();
             var raises = RaisesRevision ?? chosen.HasEtcdClients();
             var newIdentity = RewriteIdentity(chosen, now);
-            // This must come last: once the log has the new entry, the node must never contact the old cluster again.
+            // This must come last, because it may append an entry that the old cluster does not have. From then on, the
+            // node must never contact that cluster again.
             RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
             audit
                 .EndAsync(
@@ -206,8 +211,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Records the fork. Then it raises the revision, or adds an offset to new lease ids and fences, so that the new
-    /// cluster does not reuse those of the old one. Returns the raised revision, or null.
+    /// Records the fork. The old cluster may have given out revisions, lease ids and fences after it, which the new one
+    /// would reuse. So this then raises the revision if <paramref name="raises"/> is set, and otherwise adds an offset
+    /// to new lease ids and fences. Returns the raised revision, or null.
     /// </summary>
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen,

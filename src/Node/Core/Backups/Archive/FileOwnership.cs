@@ -27,6 +27,12 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </item>
 /// </list>
 /// If another history has files in an exclusive store, the node refuses to write there. A plain folder is shared.
+/// <para>
+/// For example, a node has made backups at the revisions 100 and 200. Then the cluster's disks are replaced by copies
+/// from revision 150, and it writes other revisions from there: the history has forked. The file of 200 has the right
+/// name and history id, but is ahead of the cluster, so it becomes <c>Foreign</c>. The lost side still needs the file
+/// of 100, so that one becomes <c>Unproven</c>. In a plain folder, the node then starts again with a full backup.
+/// </para>
 /// </remarks>
 /// <param name="source">Has the node's name and its revision.</param>
 /// <param name="store">The folder or bucket.</param>
@@ -100,10 +106,12 @@ internal sealed partial class FileOwnership(
         var isStoreOfThisHistory = otherMarkers.Count == 0 && (_hasMarker || HistoryId == _owner.ClusterId);
         bool HasHistoryId(ArchivedFile file) => file.HistoryId is { } id ? id == HistoryId : isStoreOfThisHistory;
 
+        // Only the files that a restore could confuse with this node's own can force it to keep apart.
         var lookalikes = LookalikesIn(files);
         RecordOrigins(files, lookalikes, HasHistoryId);
 
-        // 4. Refuse the store or start a branch if it has foreign files, and then reserve it if that is due.
+        // 4. If there are foreign files, refuse the store, or label the next files so that a restore tells them apart.
+        // Then write the marker if that is due.
         KeepApartFrom(lookalikes.FindLast(file => OriginOf(file) == FileOrigin.Foreign));
         if (mustWriteMarker && !_hasMarker)
         {

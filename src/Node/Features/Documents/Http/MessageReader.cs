@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
 /// Receives and parses complete messages from an editor's WebSocket. A long message reserves its memory in the budget
-/// for request bodies.
+/// for request bodies. Most messages are updates with one edit. The room may also request the editor's state, which is
+/// its whole document, and has a higher limit.
 /// </summary>
 internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 {
@@ -54,7 +55,9 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             var needsLargerBuffer = !chunk.EndOfMessage && length == buffer.Length && length <= maxLength;
             var lacksMemory = needsLargerBuffer && !TryGrow(ref buffer, maxLength);
 
-            if (lacksMemory && !(isState && CanSkipState(editor)))
+            // Without memory the editor is closed, unless the room can do without this message.
+            var isDispensable = isState && CanSkipState(editor);
+            if (lacksMemory && !isDispensable)
             {
                 return new EditorMessage.Rejected(CloseReason.Busy);
             }
@@ -102,7 +105,8 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 
     /// <summary>
     /// Whether the room can do without the requested state. It usually wants it only to shorten the document's rows.
-    /// But after an overflow, the state must replace an update of this editor that did not fit.
+    /// But if an update of this editor was too long to be stored (<c>OverflowReason</c>), the state must be stored in
+    /// its place, or that edit is lost.
     /// </summary>
     private static bool CanSkipState(Editor editor) => editor.OverflowReason is null;
 

@@ -82,7 +82,8 @@ internal sealed class EditIntake(
     /// <summary>Handles offline edits, or a complete state, that were too long to be read.</summary>
     public void ReceiveTooLongResponse(Editor editor)
     {
-        var isStateForRoutineFold = editor is { HasSentOfflineEdits: true, IsStateRequested: true, OverflowReason: null };
+        var isStateForRoutineFold =
+            editor is { HasSentOfflineEdits: true, IsStateRequested: true, OverflowReason: null };
         var isOfflineEdits = editor is { MayWrite: true, HasSentOfflineEdits: false };
         if (isStateForRoutineFold)
         {
@@ -134,7 +135,9 @@ internal sealed class EditIntake(
     private bool FillsEmptyDocumentFromCopy(Editor editor, EditorMessage.Edit edit)
     {
         var outline = edit.Update.Outline;
-        return rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !presence.AreAllFromClientsOf(editor, outline.Items));
+        return rows.Count == 0
+            && !outline.IsEmpty
+            && (edit.IsResponse || !presence.AreAllFromClientsOf(editor, outline.Items));
     }
 
     private void ReceiveCompleteState(PendingMessage state)

@@ -127,7 +127,9 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 
     /// <summary>
     /// Reads the range, and caches the claim directly before the waiter's. If there is none, the waiter is first, and
-    /// this caches the claims after it, so that the next waiters need no read.
+    /// this caches the claims after it, so that the next waiters need no read. For example, the waiter's claim is of
+    /// revision 5, others are of 7, 9 and 12, and two may be cached. It caches 7 and 9, and the cache is then complete
+    /// up to revision 11. So the waiter of 12 will scan again.
     /// </summary>
     private async ValueTask FillCacheAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
     {
@@ -141,6 +143,9 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), completeUpTo))
         {
             Interlocked.Increment(ref _rowsRead);
+
+            // Later claims are of use only if the waiter is first, and only as far as the cache will be complete.
+            var isLaterToCache = predecessor is null && row.Created > ownClaim.Created && row.Created <= completeUpTo;
             if (row.Created < ownClaim.Created)
             {
                 // Of the older claims, the newest is the predecessor.
@@ -149,7 +154,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                     predecessor = row;
                 }
             }
-            else if (row.Created > ownClaim.Created && row.Created <= completeUpTo && predecessor is null)
+            else if (isLaterToCache)
             {
                 laterClaims.Enqueue(EntryOf(row), -row.Created);
                 if (laterClaims.Count > maxCached)
@@ -160,7 +165,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             }
             else if (row.Created == ownClaim.Created && !row.Key.Span.SequenceEqual(ownClaim.Key.Span))
             {
-                // One transaction created both claims. Later waiters must find this one with a read of their own.
+                // One transaction created this claim and the waiter's. It is not cached, so the cache must not count as
+                // complete for later waiters, which have it as a predecessor.
                 completeUpTo = ownClaim.Created;
             }
 

@@ -27,8 +27,9 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private string _lastTable = "";
     private string? _localSite;
 
-    // To bind is to build the filter for the table's definition at the time of a change, so that every leader selects
-    // the same events. These are the revisions of the last such change, and of its definition; -1 before the first.
+    // A change is filtered under the definition that its table had then, so that every leader selects the same events.
+    // Bind builds the filter for a revision, and reuses it while it can. For example, after a change at revision 50 of
+    // a table that was defined at 20, these two are 50 and 20. Both are -1 before the first change.
     private long _boundRevision = -1;
     private long _boundDefinition = -1;
     private RowFilter? _filter;

@@ -12,8 +12,14 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// The reader of the change log calls <see cref="Add"/>, and a second reader calls <see cref="Refill"/> for the parked
 /// lanes. The subscription hands events out with <see cref="Claim"/>, and removes them with <see cref="Finish"/>.
 /// <para>
-/// EventWindow.Progress.cs saves the window, and EventWindow.Loading.cs restores it on a new leader. A restored event
-/// (a "saved event") has only its position, until the reader passes it again and supplies its key and lane.
+/// EventWindow.Progress.cs saves the window, and EventWindow.Loading.cs restores it on a new leader. For example, the
+/// window has the events 1 to 9, of which 1 to 4 were handed out, and 1 and 3 are finished. A save lists 2 and 4, and
+/// says that reading continues at 5. The events 5 to 9 are "unlisted" (<c>_unlisted</c>), because they can simply be
+/// read again. <c>MarkChanged</c> notes a listed event for the next save.
+/// </para>
+/// <para>
+/// A new leader restores 2 and 4 as "saved events", which have only their positions. Its reader starts at 2, supplies
+/// their keys and lanes, and skips 3.
 /// </para>
 /// </remarks>
 internal sealed partial class EventWindow
@@ -44,6 +50,8 @@ internal sealed partial class EventWindow
 
     // Its part of the node's memory; null for no limit.
     private readonly WindowBudget? _budget;
+
+    // A hash of the options that assign events to lanes. It is saved, because other options give other lane numbers.
     private readonly ulong _laneRule;
 
     // Saved progress has only the positions of its events. These are the saved events whose key and lane a new leader
@@ -293,7 +301,8 @@ internal sealed partial class EventWindow
     {
         (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
 
-        // For the next save: note that the saved progress need not list the event yet, or else that it has changed.
+        // An unlisted event is only remembered as such. MarkChanged ignores it, and notes a listed one for the next
+        // save.
         if (!IsListed(pending))
         {
             _ = _unlisted.Add(pending.Position);
