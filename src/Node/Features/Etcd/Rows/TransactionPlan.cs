@@ -116,7 +116,7 @@ internal sealed class TransactionPlan
                 TableNames.KeyValue,
                 keys.Start,
                 keys.End,
-                Limit: isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+                Limit: isLimited ? (int)Math.Min(range.Limit, int.MaxValue - 1) + 1 : int.MaxValue,
                 // Sorting by value needs the values, even if only keys are returned.
                 KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
                 CountOnly: range.CountOnly,
