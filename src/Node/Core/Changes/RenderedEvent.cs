@@ -102,7 +102,7 @@ internal sealed class RenderedEvent
     private readonly record struct Piece(
         ChangeOperation Kind,
         byte TableLength,
-        ushort KeyLength,
+        int KeyLength,
         int NameStart,
         int Start,
         int Length
@@ -184,7 +184,7 @@ internal sealed class RenderedEvent
                 new Piece(
                     iterator.Kind,
                     (byte)iterator.Table.Length,
-                    (ushort)iterator.Key.Length,
+                    iterator.Key.Length,
                     name,
                     start,
                     _framed.WrittenCount - start

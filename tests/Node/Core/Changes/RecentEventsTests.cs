@@ -56,6 +56,25 @@ public sealed class RecentEventsTests
         Assert.True(recent.TryGet(7, out _));
     }
 
+    [Theory]
+    [InlineData(65_535)]
+    [InlineData(65_536)]
+    [InlineData(131_073)]
+    public void Filter_by_prefix_sees_all_of_a_long_key(int keyLength)
+    {
+        using var folder = new TemporaryFolder();
+        using var store = RowStore.Open(folder.Sub("rows"));
+        using var renderer = new RenderedEvent.Renderer();
+        store.Do(Put(new string('k', keyLength), "value"));
+        using var reader = store.Read();
+        using var changes = reader.Changes(new ChangePosition(1));
+        Assert.True(changes.NextTransaction());
+
+        var rendered = renderer.Render(changes)!;
+
+        Assert.Equal(1, rendered.CountWanted(new ChangeFilter(prefix: "kkk"u8.ToArray())));
+    }
+
     private static List<RenderedEvent> Events(int count, int length)
     {
         using var folder = new TemporaryFolder();
