@@ -98,22 +98,25 @@ internal sealed class EtcdWatch : IAsyncDisposable
                 _responses.Writer.Complete(new OperationCanceledException(stop));
                 return;
             }
-            catch (RpcException failed) when (failed.StatusCode == StatusCode.Unauthenticated)
-            {
-                // The login token is no longer accepted, so log in again with the next connection.
-                _nodes.ResetLogin();
-            }
             catch (RpcException failed)
-                when (!EtcdNodes.IsTransient(failed)
-                    || _time.GetElapsedTime(brokenSince ??= _time.GetTimestamp()) >= _timeLimit
-                )
             {
-                _responses.Writer.Complete(EtcdException.Of(_nodes.Name, failed));
-                return;
-            }
-            catch (RpcException)
-            {
-                _nodes.MoveToNextNode();
+                var needsLogin = failed.StatusCode == StatusCode.Unauthenticated;
+                brokenSince ??= _time.GetTimestamp();
+                var mayRetry = needsLogin || EtcdNodes.IsTransient(failed);
+                if (!mayRetry || _time.GetElapsedTime(brokenSince.Value) >= _timeLimit)
+                {
+                    _responses.Writer.Complete(EtcdException.Of(_nodes.Name, failed));
+                    return;
+                }
+
+                if (needsLogin)
+                {
+                    _nodes.ResetLogin();
+                }
+                else
+                {
+                    _nodes.MoveToNextNode();
+                }
             }
 
             await Task.Delay(_pause, _time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
