@@ -205,7 +205,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         Core.LeadershipChanges.DrainAsync(drained, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => Core.LeadershipChanges.LeadsSoonAsync(cancellation);
+    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) =>
+        Core.LeadershipChanges.LeadsSoonAsync(cancellation);
 
     /// <inheritdoc/>
     public ValueTask ResignAsync(CancellationToken cancellation) => Core.LeadershipChanges.ResignAsync(cancellation);

@@ -66,8 +66,11 @@ internal sealed class StateVersionGate(
     /// <summary>
     /// Changes the configuration. It is set later, because that needs the proposer, which needs this gate.
     /// </summary>
-    public Func<MemberChange, CancellationToken, ValueTask<MembershipResponse>> ChangeConfiguration { private get; set; } =
-        static (_, _) => new(new MembershipResponse.NotLeader());
+    public Func<MemberChange, CancellationToken, ValueTask<MembershipResponse>> ChangeConfiguration
+    {
+        private get;
+        set;
+    } = static (_, _) => new(new MembershipResponse.NotLeader());
 
     /// <summary>
     /// Gives a new cluster its state version. If a member has not reported its own yet, the log records that the

@@ -32,7 +32,11 @@ internal static class SendBackup
             .Request.GetTypedHeaders()
             .Accept.Any(type =>
                 NameValueHeaderValue.Find(type.Parameters, "format") is { } format
-                && Numbers.Read(format.GetUnescapedValue().ToString(), min: BackupFormat.WithLeaderlessPieces, max: int.MaxValue)
+                && Numbers.Read(
+                    format.GetUnescapedValue().ToString(),
+                    min: BackupFormat.WithLeaderlessPieces,
+                    max: int.MaxValue
+                )
                     is not null
             );
         await BackupRequest.RunAsync(call, since, supportsNewestFormat);

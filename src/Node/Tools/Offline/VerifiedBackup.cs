@@ -135,7 +135,9 @@ internal static class VerifiedBackup
             _ when header.Since == header.Revision => $"{header.Kind}: no revision behind {header.Since}",
             _ => $"{header.Kind}: revisions {header.Since + 1} to {header.Revision}",
         };
-        output.WriteLine($"kind       {kind}{(header.HasLeaderlessRows ? "; all rows of the tables without a leader" : "")}");
+        output.WriteLine(
+            $"kind       {kind}{(header.HasLeaderlessRows ? "; all rows of the tables without a leader" : "")}"
+        );
         output.WriteLine($"of         cluster {header.Cluster}, {header.ClusterId}, epoch {header.Epoch}");
         output.WriteLine(
             string.Create(

@@ -172,7 +172,9 @@ internal static class RangeResponses
             return response;
         }
 
-        var matching = IsUnfilteredByKey(request) ? rows : Sort(request, rows.Where(row => MatchesFilters(request, row)));
+        var matching = IsUnfilteredByKey(request)
+            ? rows
+            : Sort(request, rows.Where(row => MatchesFilters(request, row)));
         foreach (var row in matching)
         {
             if (request.Limit > 0 && response.Kvs.Count == request.Limit)
