@@ -17,8 +17,8 @@ public sealed class IsolatedWritesTests
         await node.PutAsync("late", """{"a":1}""");
         var table = node.Node.Local.Open().Tables.States.Keys.Single();
         var isolated = new IsolatedWrites(node.Node.Local, NullLogger.Instance);
-        isolated.Track(table, time: 10);
-        isolated.Track(table, time: 30);
+        isolated.Track(table, stampedAt: 10, sentAt: 10);
+        isolated.Track(table, stampedAt: 8, sentAt: 30);
 
         isolated.ConfirmTableExisted(table, confirmedAt);
         isolated.SaveDropped(table);

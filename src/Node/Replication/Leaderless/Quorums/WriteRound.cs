@@ -104,10 +104,9 @@ internal sealed class WriteRound(
         var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
         if (Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
         {
-            // After a drop, all rows that were written from the tracked time on are saved. So that time must not be
-            // later than this write's stamp, which is the latest time in its record's version vector (Seen).
+            // The write's stamp is the latest time in its record's version vector (Seen).
             var writtenAt = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
-            services.Isolated.Track(StorageKeys.TableOf(write.StorageKey), Math.Min(writtenAt, _startedAt));
+            services.Isolated.Track(StorageKeys.TableOf(write.StorageKey), writtenAt, _startedAt);
         }
     }
 }

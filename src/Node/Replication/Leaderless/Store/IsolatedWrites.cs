@@ -25,11 +25,14 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
 
     /// <summary>Records a write that reached too few replicas.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
-    /// <param name="time">A time that is no later than the write's stamp.</param>
-    public void Track(long table, long time)
+    /// <param name="stampedAt">The write's stamp. A retry has that of its first attempt.</param>
+    /// <param name="sentAt">When this node sent the write to the replicas.</param>
+    public void Track(long table, long stampedAt, long sentAt)
     {
-        var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || time < before.Earliest;
-        var after = _periods.Value.AddOrUpdate(table, new Period(time, time), (_, period) => period.Including(time));
+        // A drop saves rows by their stamps, but a confirmation must be later than the sending.
+        var write = new Period(Earliest: Math.Min(stampedAt, sentAt), Latest: sentAt);
+        var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || write.Earliest < before.Earliest;
+        var after = _periods.Value.AddOrUpdate(table, write, (_, period) => period.Including(write));
 
         // The second condition holds if another thread stopped tracking the table between the two lines above.
         if (movesEarliest || after.Earliest != before.Earliest)
@@ -112,6 +115,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>The times of a table's first and last isolated write, in microseconds since 1970.</summary>
     private readonly record struct Period(long Earliest, long Latest)
     {
-        public Period Including(long time) => new(Math.Min(Earliest, time), Math.Max(Latest, time));
+        public Period Including(Period other) =>
+            new(Math.Min(Earliest, other.Earliest), Math.Max(Latest, other.Latest));
     }
 }
