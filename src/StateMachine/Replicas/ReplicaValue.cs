@@ -19,7 +19,8 @@ namespace RaftCluster.StateMachine.Replicas;
 /// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
 /// <param name="TtlMs">
-/// How long after its stamp it expires; 0 for never. It is negative if a wrong clock has pushed the stamp far ahead.
+/// How long after its stamp it expires; 0 for never. It can be negative: if a wrong clock has pushed the row's stamps
+/// an hour ahead, a write that is to last one minute expires 59 minutes before its stamp.
 /// </param>
 /// <param name="Value">The row as JSON.</param>
 public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs, ReadOnlyMemory<byte> Value)
@@ -36,7 +37,8 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
     private const byte Headless = (byte)'{';
 
     /// <summary>
-    /// When its expiry was last changed, or set by an earlier write, in microseconds since 1970; otherwise 0.
+    /// When a request last changed only its expiry, in microseconds since 1970; 0 if its own write has set the expiry.
+    /// A patch that inherits the row's expiry may store here when that was set, so that it does not seem newer.
     /// </summary>
     public long ExpiryChangedAt { get; init; }
 

@@ -69,8 +69,8 @@ public static class Tombstones
 
     /// <summary>
     /// Returns the record of a deleted or expired merged row (one that is merged column by column) without its columns.
-    /// Replicas remove a tombstone one after the other, and a row that is recreated on the first must not get old
-    /// columns from the last.
+    /// A sweep writes that to all replicas before it removes the tombstone. Otherwise replica A could remove it first,
+    /// and a client create the row again there. A merge with B's tombstone would then add the old columns to it.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
     public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record)

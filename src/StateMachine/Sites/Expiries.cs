@@ -228,7 +228,8 @@ public sealed class Expiries
         }
     }
 
-    // The expiry of the longest-lived of some versions; never if one of them does not expire.
+    // The expiry of the longest-lived of some versions; never if one of them does not expire. Expiry.Later would rank
+    // "never" lowest, because it merges what two sites list for one version. So that case is handled first.
     private Expiry OfLongest(IEnumerable<Stamp> stamps)
     {
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();

@@ -85,8 +85,9 @@ internal static partial class RowExpiry
     }
 
     /// <summary>
-    /// In a table that merges by columns, another site expires a row by a delete, which only a concurrent write beats.
-    /// So a keep-alive writes the row again, unchanged.
+    /// Writes a row of a table that merges by columns again, with the same value. There, a later deadline alone is not
+    /// enough. For example, site B expires the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is
+    /// a delete, which removes all writes that B has seen. A's new write is not among them, so the row survives.
     /// </summary>
     private static void RewriteMergedRow(
         Overlay rows,
@@ -130,7 +131,8 @@ internal static partial class RowExpiry
             return;
         }
 
-        // The record has no expiry yet: the row is older than the sharing, or its lease was kept alive outside the log.
+        // The record has no expiry yet, or is missing, as for a row from before the sharing. The keep-alives of
+        // unshared rows are only in the leader's memory, so they have left no deadline in any record.
         // A stored record omits the row's value, so an empty one serves instead of reading it.
         var stored = rows.Find(SystemTables.Versions, recordKey)?.Value;
         var record = SharedRows.Of(key, stored, default(ReadOnlyMemory<byte>), table.BaseOrigin);

@@ -170,8 +170,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     }
 
     /// <summary>
-    /// Merges its versions with those of another record of the row. First each side gets back the writes that have
-    /// expired there, if the other side has a later deadline for them. Otherwise the merge would take them for removed.
+    /// Merges its versions with those of another record of the row, without losing a write that has expired on only one
+    /// side. For example, a1 has expired here at 10:05, but the other site has kept it alive until 10:09. This record
+    /// has seen a1 and no longer has it, so a plain merge would remove it. Therefore each side first gets back
+    /// (revives) the expired writes for which the other has a later deadline.
     /// </summary>
     /// <param name="other">The other record.</param>
     /// <param name="revives">
@@ -201,8 +203,9 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return false;
         }
 
-        // Wait if the other site has not seen some write that has expired here. In a row that is merged by columns, the
-        // expiry is itself a delete with the latest stamp, which is not such a write.
+        // Wait if the other site has not seen some write that has expired here, like a1 above. A row that is merged by
+        // columns expires by a delete with a stamp of its own (Last). That stamp is listed too, but is no client's
+        // write, so it does not count.
         var deleteByExpiry = Versions.Merged?.Last;
         var expiredWrites = Expiries.StampsWithDeadline();
         return expiredWrites.Any(write => write != deleteByExpiry && !other.Versions.Seen.Has(write));

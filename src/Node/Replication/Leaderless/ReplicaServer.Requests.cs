@@ -4,8 +4,14 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Serving the single requests of a frame, by their kind. Every request has a storage key, a number (<c>Argument</c>)
-/// and a payload (<c>Record</c>), whose meanings depend on the kind. A table's id is the revision that created it.
+/// The class serves the requests that nodes send to this node's replica. This part has the single kinds of requests.
+/// Every request has a storage key, a number (<c>Argument</c>) and a payload (<c>Record</c>), whose meanings depend on
+/// the kind. A table's id is the revision that created it.
+/// <para>
+/// Some requests are handed on. <c>jobs</c> fills and compares partitions in the background, <c>antiEntropy</c> knows
+/// which comparisons have finished, and <c>transition</c> prepares this node to gain or lose its vote. <c>delivery</c>
+/// knows whether this node, as a learner, has rows that the voters may lack.
+/// </para>
 /// </content>
 internal sealed partial class ReplicaServer
 {
@@ -72,9 +78,9 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.Conflicts:
                 return ListConflicts(replica, request, remainingKeys);
             case ReplicaRequestKind.Ping:
-                // Finish the queued writes, so that a comparison which follows sees them. A tombstone sweep needs the
-                // time in the reply. And the leader does not remove a learner that has yet to deliver its rows to the
-                // voters (delivery.IsPending).
+                // Finish the queued writes, so that a comparison which follows sees them. The reply has two values:
+                // this node's time, for tombstone sweeps, and whether it has yet to deliver rows to the voters. The
+                // leader does not remove a learner before that delivery.
                 await replica.DrainAsync().ConfigureAwait(false);
                 return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
             case ReplicaRequestKind.Fence:

@@ -13,8 +13,9 @@ namespace RaftCluster.Node.Replication.Sites;
 internal static partial class IncomingChanges
 {
     /// <summary>
-    /// How far another site's clock may be ahead, because its writes would win all conflicts for that long. The same
-    /// limit applies to the times of its writes, until all sites have state version 6 and so accept future times.
+    /// How far another site's clock may be ahead. Later writes win conflicts, so a site whose clock is an hour ahead
+    /// would win them all for an hour. The stamps of its writes have the same limit, until all sites have state version
+    /// 6 and so accept future times.
     /// </summary>
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
@@ -63,9 +64,13 @@ internal static partial class IncomingChanges
 
     /// <summary>
     /// Returns the change that adds the other site's vector of forgotten tombstones to the local one; null if that
-    /// vector adds nothing or is unusable. The change must be applied after all rows of the copy. A version that the
-    /// vector covers counts as deleted if its row is missing here, so rows that arrived later could be discarded.
+    /// vector adds nothing or is unusable. The caller must apply it after all rows of the copy.
     /// </summary>
+    /// <remarks>
+    /// A merge takes a missing row for deleted if this vector covers its version. For example, B has forgotten a
+    /// delete at time 9, and still has another row that it wrote at time 5. The vector covers both times. If it were
+    /// applied here first, that row would be discarded when it arrives.
+    /// </remarks>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
         // The other site sends that vector in the head of the copy's first page, encoded as a record. Version 1 of the

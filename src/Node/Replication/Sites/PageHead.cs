@@ -82,14 +82,16 @@ internal sealed record PageHead(
     public ComparedRows? Compared { get; init; }
 
     /// <summary>
-    /// All tables that it shares, but not with the requesting site. So a sharing that is neither here nor in
-    /// <see cref="Tables"/> has ended there. Null from a site of version 0.2.0, which does not report them.
+    /// The tables that it shares only with other sites than the requesting one. When a table disappears from
+    /// <see cref="Tables"/>, this tells why. If the table is here, the requesting site was removed from it. If not, the
+    /// responding site has left it. Null from a site of version 0.2.0, which does not report them.
     /// </summary>
     public ImmutableArray<OtherSharing>? Without { get; init; }
 
     /// <summary>
-    /// The requesting site's tables that it has copied and no longer shares; null for none. A site that had not yet
-    /// copied such a table sees nothing missing in <see cref="Tables"/>, and can only learn of the departure from this.
+    /// The tables that it has copied from the requesting site, and no longer shares; null for none. For example, B
+    /// copies <c>orders</c> from A, and leaves it before A has copied it from B. A notices a table that disappears from
+    /// <see cref="Tables"/> only if it has copied that table, so it needs this list to learn that B has left.
     /// </summary>
     public ImmutableArray<LeftTable>? Left { get; init; }
 

@@ -131,9 +131,9 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Whether merge rules in an unshared table would be what ends a downgrade to release 0.2.0, which can't read them.
-    /// The rules are then dropped instead. A downgrade is impossible anyway once the cluster has a device, or uses a
-    /// later version of the logic that merges rows (<c>Rules</c> is null for the first).
+    /// Whether the cluster could still be downgraded to release 0.2.0, which can't read merge rules in an unshared
+    /// table. Keeping the rules would end that, so the caller drops them. It can be downgraded while it has no device,
+    /// and still uses the first version of the logic that merges rows (for which <c>Rules</c> is null).
     /// </summary>
     private static bool WouldRulesPreventDowngrade(IRowReader rows) =>
         OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
@@ -212,8 +212,9 @@ internal static class SharingChange
             return null;
         }
 
-        // This site is not the owner, so the change must be forced, and makes this site the owner. If the former owner
-        // has changed the table too, the sites then see two definitions with different owners, and report that.
+        // This site is not the owner, so the change is rejected unless it is forced. A forced one makes this site the
+        // owner, by moving it to the front. If the former owner has changed the table too, the sites then see two
+        // definitions with different owners, and report that.
         after = after with
         {
             Sites = [self, .. after.Sites.Remove(self)],

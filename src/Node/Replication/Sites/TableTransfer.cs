@@ -19,7 +19,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="local">This cluster.</param>
 /// <param name="sourceId">The other site's id.</param>
 /// <param name="revision">The other site's revision at which the tables are read.</param>
-/// <param name="copies">The tables, as the entries that will record them as copied in the other site's row.</param>
+/// <param name="copies">
+/// The tables to copy, each with the ids of its sharings at both sites. When the copy ends, they are added to the list
+/// <c>Copied</c> in this cluster's row about the other site.
+/// </param>
 /// <param name="links">How many links may copy them at once, and so share the memory budget.</param>
 internal sealed class TableTransfer(
     LocalSite local,
@@ -166,7 +169,7 @@ internal sealed class TableTransfer(
         }
     }
 
-    /// <summary>The site's row after the copy. The new entries replace those of earlier copies of the tables.</summary>
+    /// <summary>The site's row after the copy. Its list forgets earlier copies of the same tables.</summary>
     private SiteRow WithCopyCompleted(SiteRow site) =>
         site with
         {

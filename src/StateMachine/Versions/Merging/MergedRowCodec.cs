@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// A row whose columns are merged, as bytes. All numbers are little-endian.
 /// <code>
 /// row     = seen, stamps, stamp, head length:u16, head, columns
-///           or, with branches: seen, count:u16, branch × count, stamp, columns (all parts of sums)
+///           or, with branches: seen, count:u16, branch × count, stamp, sums
+/// sums    = columns
 /// branch  = stamp, head length:u16, head, seen, columns
 /// columns = count:u16, column × count
 /// seen    = count:u16, (origin:u64, number:i64) × count
@@ -25,8 +26,12 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <c>seen</c> is a version vector. A row's <c>stamps</c> are those of its live writes, and its single <c>stamp</c> is
 /// that of its latest write or delete. A <c>head</c> is metadata, such as the expiry, which is not interpreted here.
 /// <c>there</c> is 0 for a column that was removed. A <c>part</c> is what one origin has added to a sum, as text.
-/// An <c>item</c> is an element of a set or the name of a map's member, followed by its writes. The bytes do not tell
-/// whether a row has branches, so the caller chooses the method that reads them.
+/// An <c>item</c> is an element of a set or the name of a map's member, followed by its writes.
+/// <para>
+/// The form with branches keeps a set of columns for each concurrent write. Its <c>sums</c> have the newest state of
+/// every part of its sums, even after a delete, so that a write which creates the row again can cancel them. The bytes
+/// do not tell whether a row has branches, so the caller chooses the method that reads them.
+/// </para>
 /// </remarks>
 internal static class MergedRowCodec
 {

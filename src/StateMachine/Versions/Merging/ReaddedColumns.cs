@@ -6,8 +6,9 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// the same form, so it counts once.
 /// </summary>
 /// <remarks>
-/// For example, a column with the rule <c>newest</c> holds 5, and is re-added as a <c>sum</c>. Two writers each convert
-/// the 5 into the same base of a sum, and add 1. Their merge is 7, not 12.
+/// For example, a column with the rule <c>newest</c> holds 5, and is re-added as a <c>sum</c>. A sum is a starting
+/// amount (its base), plus a part for what each writer has added. Two writers each convert the 5 into the same base,
+/// and add 1. Their merge is 7, not 12.
 /// </remarks>
 internal static class ReaddedColumns
 {
@@ -48,7 +49,10 @@ internal static class ReaddedColumns
     /// <summary>Converts a column that is stored in the form of another rule.</summary>
     /// <param name="column">The column.</param>
     /// <param name="rule">Its current rule.</param>
-    /// <param name="seed">The stamp for a value that no single write has made.</param>
+    /// <param name="seed">
+    /// The stamp for a plain value that is made from a sum, a set or a map, which no single write has produced. It is
+    /// the same for all writers, and earlier than any write.
+    /// </param>
     /// <returns>Null if the value does not fit the rule.</returns>
     public static MergedColumn? ConvertTo(this MergedColumn column, ColumnRule rule, in Stamp seed)
     {

@@ -3,9 +3,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Fills small partitions in batches. To fill a partition that is moving to this node means to fetch its rows from the
-/// current owners (its sources), by comparing it with each of them. One by one, that costs several requests and a sync
-/// for each partition, even an empty one. So the fills of a table that arrive together form a batch, which:
+/// The class runs background jobs on partitions, and this part fills small ones in batches. To fill a partition that is
+/// moving to this node means to fetch its rows from the current owners (its sources), by comparing it with each of
+/// them. One by one, that costs several requests and a sync for each partition, even an empty one. So the fills of a
+/// table that arrive together form a batch, which:
 /// <list type="number">
 /// <item>waits for one of the <c>_permits</c> that limit the concurrent jobs, and meanwhile accepts more fills;</item>
 /// <item>stores the table's layout, and leaves out the moves that have ended meanwhile;</item>
@@ -96,7 +97,11 @@ internal sealed partial class PartitionJobs
         batch.Filled.UnionWith(moves.Select(move => (move.Fill.Partition, move.Fill.Ticket)));
     }
 
-    /// <summary>Fences a source, and compares the moves' partitions with it, in the order of the list.</summary>
+    /// <summary>
+    /// Fences a source, and then compares the moves' partitions with it, in the order of the list. The fence makes the
+    /// source store the layout with the moves, and finish its pending writes. So the comparison finds all earlier
+    /// writes, and later writers learn from the source that they must write to the new owners too.
+    /// </summary>
     /// <returns>How many moves, from the start of the list, are finished with this source.</returns>
     private async Task<int> CompareSmallAsync(long table, Disk source, List<Move> moves)
     {

@@ -4,9 +4,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// <c>--accept-loss</c> for a placed table: an operator lets it continue without disks that are gone. A table's id is
-/// <c>table.Created</c>, the revision that created it. <c>disks</c> is the monitor that polls the members for their
-/// disks. A partition's <c>Owners</c> store it now, and its <c>Next</c> owners after a move.
+/// The class runs the operations on placed tables. This part is <c>--accept-loss</c>: an operator lets a table continue
+/// without disks that are gone. A table's id is <c>table.Created</c>, the revision that created it. A partition's
+/// <c>Owners</c> store it now, and its <c>Next</c> owners after a move. <c>admin</c> probes given disks, <c>disks</c>
+/// polls all members for the disks that they have now, and <c>Settings</c> has their zones and weights.
 /// </content>
 internal sealed partial class Placement
 {
@@ -21,8 +22,9 @@ internal sealed partial class Placement
     /// <returns>Whether that is committed; false if no member responds, or this node no longer leads.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
-        // The lost disks may return with rows that no replica knows. Announce that before the table takes writes again:
-        // for a while, a delete then leaves a tombstone even if it finds no row. Which disks are lost is not known yet.
+        // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So for
+        // a while, a delete must leave a tombstone even if it finds no row. Tell the replicas that before the table
+        // takes writes again. The list is empty, because it is not known yet which disks are lost.
         services.Gossip.ExpectReturningRows(losses: []);
 
         // Find the disks in the table's layout that still respond.

@@ -71,8 +71,9 @@ internal static class ConcurrentVersions
     private static bool IsCertainlyExpired(in VersionedWrite write, RowVersion version, ulong localOrigin)
     {
         // If this node wrote the version, the same clock has set its expiry, so it does not matter whether it is fast.
-        // Any other version must have expired by more than the allowed clock skew. Even that is trusted only if the
-        // read phase reached a majority, because only such a node follows the cluster's clock.
+        // Any other version must have expired by more than the allowed clock skew: with a skew of 1 s, one that expires
+        // at 12:00:00 is dropped from 12:00:01 on. A node without a majority keeps it even then, because it is cut off
+        // from the cluster's clock, and its own may be off by more.
         var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
         return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
     }

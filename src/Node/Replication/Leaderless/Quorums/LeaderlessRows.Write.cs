@@ -141,8 +141,9 @@ internal sealed partial class LeaderlessRows
     /// <summary>Adds to a write whether its read phase had a majority, and whether this node is a stand-in.</summary>
     private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
     {
-        // The quorum must also have required a majority, because a smaller one counts the local replica even if that
-        // has lost writes.
+        // With a majority, the read phase has found every write that a majority stored. The number of responses
+        // (Responded) does not prove that alone: a request that needs fewer (Needed), as with w=1, counts the local
+        // replica even if that has lost writes.
         var replicaSet = records.Quorum.ReplicaSet;
         return write with
         {

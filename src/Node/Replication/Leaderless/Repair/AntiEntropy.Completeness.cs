@@ -102,8 +102,9 @@ internal sealed partial class AntiEntropy
         // A newcomer has lost nothing, so it counts itself toward a majority.
         var neededByNewcomer = members.Majority - 1;
 
-        // An incomplete replica must reach one that has each write which it has lost. With 5 voters, a write that it
-        // acknowledged with two others is missing on the remaining 2, so it needs any 3. With 3 voters it needs both.
+        // An incomplete replica must get back each write that it acknowledged and then lost. Take the voters A to E,
+        // and a write that A, B and C stored before A lost it. D and E may both lack it, so comparing with 2 others is
+        // not enough. Any 3 include B or C. With 3 voters, A needs both others.
         var mayLackWrite = members.Nodes.Length - members.Majority;
         var neededByIncomplete = mayLackWrite + 1;
         return current switch
@@ -115,16 +116,18 @@ internal sealed partial class AntiEntropy
     }
 
     /// <summary>
-    /// Counts the other voters with which this disk has compared a table under the current members, with a result that
-    /// satisfies <paramref name="counts"/>. The last comparison with each node has the members'
-    /// version and this disk's id (<c>Origin</c>) at that time. One under other members may have missed later writes,
-    /// and the rows that an earlier disk fetched are gone.
+    /// Counts the other voters whose last comparison of a table with this node is still valid, and satisfies
+    /// <paramref name="counts"/>.
     /// </summary>
     private int CountCompared(ReplicaNodes members, long table, Func<FinishedComparison, bool> counts) =>
         members.Others.Count(node =>
-            LastComparison(node, table) is { } finished
-            && finished.SetVersion == members.Configuration
-            && finished.Disk == services.Local.Open().Origin
-            && counts(finished)
+            LastComparison(node, table) is { } finished && IsStillValid(finished, members) && counts(finished)
         );
+
+    /// <summary>
+    /// Whether a comparison ran under the current members, and on this node's current disk (whose id is <c>Origin</c>).
+    /// One under other members may have missed later writes, and the rows that an earlier disk fetched are gone.
+    /// </summary>
+    private bool IsStillValid(FinishedComparison finished, ReplicaNodes members) =>
+        finished.SetVersion == members.Configuration && finished.Disk == services.Local.Open().Origin;
 }

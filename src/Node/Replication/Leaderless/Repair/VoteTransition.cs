@@ -51,9 +51,12 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     /// </summary>
     private void Start(ReplicaNodes members)
     {
-        // No write may escape the delivery. One that ends after the change is published sees IsPending, and calls Reset
-        // if it is only on this disk. One that ended before must be older than ComparedSince. So publish first, with a
-        // time that lets no comparison count, and only then read the clock for ComparedSince.
+        // A write may end just now, and be only on this disk. The delivery must include it, which works in two ways:
+        // - If it ends after _pending is set, its coordinator sees IsPending, and copies it to a second replica or
+        //   calls Reset.
+        // - If it ends before, a comparison that starts after it finds it.
+        // So the clock for ComparedSince is read only after _pending is set. Until then, MaxValue lets no comparison
+        // count.
         _pending = new PendingChange(members.Configuration, ComparedSince: long.MaxValue, services.Time.GetTimestamp());
         _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
         foreach (var node in members.Others)

@@ -82,9 +82,9 @@ internal sealed partial class LocalReplica
     /// current run.
     /// </summary>
     /// <remarks>
-    /// For a run that is not listed, it is where the oldest listed one was opened. A run that is merely too old for the
-    /// list wrote only before that, so its mark passes. One that a rollback has erased wrote after it, so its mark
-    /// reveals the rollback.
+    /// For a run that is not listed, it is where the oldest listed one was opened, say at 100. There are two such
+    /// cases. A run that is merely too old for the list wrote up to 100 at most, so its mark passes. A run that a
+    /// rollback has erased wrote beyond 100, so its mark reveals the rollback.
     /// </remarks>
     private long EndOfRun(ulong runId)
     {
@@ -173,9 +173,9 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>
-    /// Adds new origins for a table's partitions to the entry. Most partitions use the replica's origin, and need none.
-    /// Only one from which <see cref="RecordRemovalAsync"/> has recorded a removal of rows has metadata with an origin
-    /// of its own: <c>origin:u64, generation:i64</c>.
+    /// Adds new origins for a table's partitions to the entry. A partition usually stamps its writes with the replica's
+    /// origin, which the caller replaces. But one from which hinted rows were removed has an origin of its own, which
+    /// must be replaced too. Only such a partition has metadata: <c>origin:u64, generation:i64</c>.
     /// </summary>
     private void RenewPartitionOrigins(long table, ReplicaEntry entry)
     {
