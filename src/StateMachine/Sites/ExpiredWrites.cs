@@ -89,7 +89,10 @@ internal static class ExpiredWrites
             ? AddToList(expiries, ListedIn(before), before.Expiries)
             : expiries;
 
-    /// <summary>Lists the writes of a row that have just expired.</summary>
+    /// <summary>
+    /// After a local expiry, keeps the deadlines that the record had before. That lists the writes which have just
+    /// expired, because they now have a deadline, but are no longer in the row.
+    /// </summary>
     public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
         CanList(before.Versions)
             ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries)

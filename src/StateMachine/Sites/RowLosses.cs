@@ -66,8 +66,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var winners = ConflictRecord.WinnersOf(received);
         var isReplacedHere = IsReplacedHere(lost.Stamp, winners);
 
-        // In a table that merges by columns, a write can look replaced although it has lost: a merge stores only the
-        // latest lost write of each origin. So there the site that wrote the version is always believed.
+        // A write that is neither in the local row nor stored as lost normally was replaced. That conclusion fails in a
+        // table that merges by columns. If b1 and b2 of one site both lose in a merge, only b2 is stored as lost, and
+        // b1 then looks replaced. So in such a table, the site that wrote the version is always believed.
         var mustBelieveSender = IsWrittenBy(lost, sender) && table.MergesByColumns;
 
         // If the version is stored already, nothing can return, and Store only adds its further winners.
@@ -89,7 +90,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         // The row has no record here, so ask the version vector of the table's forgotten tombstones. It must cover the
-        // winners too, because a forgotten delete can still lose to a new write from a restored site.
+        // winners too. For example, the delete a2 is forgotten here. Then a restored site writes b1, to which a2 loses
+        // there. The vector has a2 but not b1, so this is a new loss, and is stored.
         return forgotten.Has(write) && forgotten.Covers(winners);
     }
 
@@ -114,10 +116,14 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         foreach (var lost in FindReplaceable(local, remote.Versions))
         {
             var stamp = lost.Versions.Newest!.Stamp;
-            if (
-                HasSeenNoWinner(remote.Versions.Seen, lost)
-                && (HasReplaced(remote, stamp) || losesAgain?.Invoke(stamp) == true)
-            )
+
+            // If the writer had seen a winner, or may have, it wrote after the conflict, so the loss stays.
+            if (!HasSeenNoWinner(remote.Versions.Seen, lost))
+            {
+                continue;
+            }
+
+            if (HasReplaced(remote, stamp) || losesAgain?.Invoke(stamp) == true)
             {
                 Drop(stamp);
             }

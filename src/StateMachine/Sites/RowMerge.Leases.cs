@@ -44,10 +44,11 @@ internal readonly partial struct RowMerge
     /// If it does not stay, the caller chooses a lease by the merged expiry, which may be the same one. The cases:
     /// <list type="number">
     /// <item>The row has no lease, or is deleted: there is nothing to keep.</item>
-    /// <item>The lease is not known as a client's. It stays only if the row has no expiry before or after, and has got
-    /// nothing from other sites.</item>
-    /// <item>It is a client's lease. It stays if the merged row names it, or if the row has
-    /// got neither a deadline nor anything else from other sites.</item>
+    /// <item>The lease is not known as a client's. Normally it is that of a TTL, so the row has a deadline, and the
+    /// caller chooses. But older merge rules record no expiry for a lease. So a row with none both before and after the
+    /// merge stays, unless it has got a write from another site.</item>
+    /// <item>It is a client's lease. The row stays if the merged row names it, as after another site's patch. It also
+    /// stays if the merge has brought neither a deadline nor a write from another site.</item>
     /// </list>
     /// </remarks>
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
@@ -123,12 +124,15 @@ internal readonly partial struct RowMerge
     {
         var before = SharedRows.ToMergedRow(local, table.Columns!);
         var after = result.Merged!;
+
+        // Writes lists the concurrent writes that the row shows. If the only one is the local write, nothing was added.
         if (isNewestWriteLocal && after.Writes.Length == 1)
         {
             return true;
         }
 
-        // Sums are not compared, because they add up when a row is merged with its copy.
+        // Otherwise each added write must have the stamp of a copy, and the values must be unchanged. Sums are not
+        // compared, because they add up when a row is merged with its copy.
         var localStamp = local.Newest!.Stamp;
         var localOrigin = shared.Origin;
         var addedWrites = after.Writes.Except(before.Writes);

@@ -77,9 +77,10 @@ internal readonly partial struct RowMerge
             Losses.Store(version);
         }
 
-        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. That keeps
-        // other deleted versions of the row from returning. It also shows that the delete knew the writes that won
-        // earlier conflicts. A write that seems not to know them makes all sites drop the versions that lost to them.
+        // The new record takes the place of the forgotten tombstone, so it includes the table's vector, for two
+        // reasons. First, that keeps other deleted versions of the row from returning. Second, it protects the lost
+        // versions. Suppose that b1 lost to a1 before the delete, and B now sends b1 again. Without a1 in its vector,
+        // the new record would seem to have replaced b1 before any conflict, and all sites would drop the lost b1.
         var seen = shared.UsesRulesV2 ? remote.Seen.With(forgotten) : remote.Seen;
         var remaining = RowVersions.Of(seen, remote.Versions.Where(version => !forgotten.Has(version.Stamp)));
         if (remaining.Newest is not null || deleted.Count == 0)

@@ -240,7 +240,8 @@ internal static partial class ReplicaRowRequests
             // The outcome if no permit arrives in time.
             static () => new RowOutcome.Busy(),
             deadline,
-            // A specified w may exceed a majority. Such writes queue apart, being slow while a replica is down.
+            // A w from the request or the table may exceed a majority. Such a write is slow while a replica is down, so
+            // it waits in a separate queue, where it does not delay the others.
             waitsForAll: options.WithDefaultsOf(table).W is not null
         );
     }
@@ -281,7 +282,8 @@ internal static partial class ReplicaRowRequests
         write with
         {
             Context = request.Options.Replicas?.Resolve,
-            // Signals that the client has abandoned this attempt. One with a key may retry at another node.
+            // A client with an idempotency key may retry at another node after it disconnects. This attempt must then
+            // stop, or it could undo a later write.
             Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
             MayUseBranches =
                 table.Definition.Conflicts == ConflictRule.Merge

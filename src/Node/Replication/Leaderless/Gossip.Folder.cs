@@ -63,7 +63,11 @@ internal sealed partial class Gossip
     /// </summary>
     /// <remarks>
     /// A sweep makes a generation the minimum only after every member has stored it. So if the received minimum is 8
-    /// and this folder has generation 7, the folder has lost the 8 that it once stored, unless it is a new folder.
+    /// and this folder has generation 7, the folder has lost the 8 that it once stored.
+    /// <para>
+    /// The exception is a new folder. It starts in generation 0, and stays behind until it has stored a peer's state.
+    /// It may even restart before that, and then looks like an old folder. So its contents decide.
+    /// </para>
     /// </remarks>
     public bool HasMissedDeletes(GossipState received)
     {
@@ -73,14 +77,18 @@ internal sealed partial class Gossip
             return false;
         }
 
-        // A new folder is behind that generation too, but has no old rows.
+        // This process has created the folder, and it is still in its first generation.
         var isCertainlyNew = !_wasStored && generation == 0;
         return !isCertainlyNew && MayHaveOldRows(local.Open());
     }
 
     /// <summary>
-    /// Tells an old folder from a new one by its contents. A new folder's tables are incomplete until it has fetched
-    /// their rows. And before it has met a peer, its only rows are its own new writes, which no sweep can have deleted.
+    /// Tells an old folder from a new one by its contents. Either of two signs shows an old one:
+    /// <list type="bullet">
+    /// <item>It has a complete table. The tables of a new folder are incomplete until it has fetched their rows.</item>
+    /// <item>It has rows, and has had contact with another replica. Before the first contact (<c>HasNeverMetPeer</c>),
+    /// its only rows are its own new writes, which no sweep can have deleted.</item>
+    /// </list>
     /// </summary>
     private static bool MayHaveOldRows(LocalReplica replica) =>
         replica.Tables.States.ContainsValue(Completeness.Complete) || (!replica.HasNeverMetPeer && HasAnyRow(replica));
@@ -152,9 +160,9 @@ internal sealed partial class Gossip
             _persistedHistory = history;
         }
 
-        // A new folder starts in generation 0, while the cluster may be in 8. HasMissedDeletes excuses that as long as
-        // the folder has never met a peer. So end the excuse only when the peer's 8 is on disk: a frame has arrived,
-        // and the snapshot that was stored is still the newest. Otherwise, after a crash, it would look rolled back.
+        // Record a new folder's first contact with a peer, but only once that peer's state is on disk: a frame has
+        // arrived, and the snapshot that was stored is still the newest. In the other order, a crash could leave a
+        // folder that has met a peer and is still in generation 0, which HasMissedDeletes takes for a rollback.
         if (_hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);

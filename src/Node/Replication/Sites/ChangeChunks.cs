@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// The caller adds changes to the open chunk, and ends that where it may, such as between two transactions. It applies
-/// the ended chunks with <see cref="ApplyEndedAsync"/>, and finally the open one with <see cref="ApplyLastAsync"/>. If a
-/// huge transaction makes the open chunk too long for memory, <see cref="FreeMemoryAsync"/> stages its start: writes it
-/// to the store, where it has no effect until the end arrives.
+/// the ended chunks with <see cref="ApplyEndedAsync"/>, and finally the open one with <see cref="ApplyLastAsync"/>. If
+/// a huge transaction makes the open chunk too long for memory, <see cref="FreeMemoryAsync"/> stages its start: writes
+/// it to the store, where it has no effect until the end arrives.
 /// <para>
 /// Each chunk also has a weight: an estimate of the disk space that applying it needs, which is checked against the
 /// free space. For example, a change of 100 bytes that replaces a row of 1,000 adds 1,100 to the chunk's size. It adds

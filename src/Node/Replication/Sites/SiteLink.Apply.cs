@@ -52,12 +52,15 @@ internal sealed partial class SiteLink
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
 
-        // head.Moved is false if the page's revisions only store the positions of the other site's own links.
+        // Whether the link has passed revisions that did real work at the other site. head.Moved is false if this
+        // page's revisions only store the positions of that site's own links.
         var hasPassedWrites = _cursor.HasPassedWrites || head.Moved;
         var isPositionDue = IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
 
-        // A write that this site has forwarded to its row's home waits until the stored position has passed it.
+        // The last reason concerns tables in which only a row's home site may write it. This site forwards a client's
+        // write to the home, and responds once the stored position has passed that write. So a page that touches such a
+        // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
             await StorePageAsync(site, head, incoming, copied, stop);

@@ -7,11 +7,21 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Blocks a newly shared table from joining another site's table of the same name, if that could bring deleted rows
 /// back. The other sites accept nothing from such a table until it has joined theirs. An operator can override the
-/// block with <c>raftctl table join</c>. It decides by the tables' <see cref="TableLineage"/>s, which list the sharings
-/// that a table has merged with or left; a new table has merged with none.
+/// block with <c>raftctl table join</c>.
 /// <para>
 /// Example: site B stops sharing <c>orders</c>, and keeps its rows. Then A deletes a row. If B shared its table again,
 /// its copy of that row would look like a new row, and return at A. So the join is blocked.
+/// </para>
+/// <para>
+/// It decides by each table's <see cref="TableLineage"/>. A sharing is one period in which one site shares the table,
+/// and has an id. In the example, A and B first shared under the ids A1 and B1, and B now starts B2. B's lineage has:
+/// <code>
+/// Base     B2       its current sharing
+/// Merged   (empty)  the sharings that it has merged with since; while there are none, the table IsNew
+/// Left     A1, B1   the sharings that it had merged with before it left
+/// MayJoin  false    the operator's override
+/// </code>
+/// A's lineage still has A1 and B1 in <c>Merged</c>.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>

@@ -7,8 +7,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// The operations on a sum column: a counter whose value is the total of its parts. <c>Parts</c> maps a key to an
-/// amount as decimal text (<c>Part</c>), and to a <c>Number</c> that rises with each change of that amount. For each
-/// key, a merge keeps the amount with the higher number. There are four kinds of keys:
+/// amount as decimal text (<c>Part</c>), and to the version of that amount (<c>Number</c>), which rises with each
+/// change. For each key, a merge keeps the amount with the higher version. There are four kinds of keys:
 /// <code>
 /// A      (an origin)       all that this writer has added
 /// ~A     (its complement)  the negative amount that cancels those additions
@@ -26,10 +26,10 @@ public static class SumParts
     private const ulong BaseKey = 0;
     private const ulong ScaleKey = 1UL << 63;
 
-    // The number of a base that a default has set. It is low, so that any assignment wins over it.
-    private const long DefaultBaseNumber = 1;
+    // The version of a base that a default has set. It is low, so that any assignment wins over it.
+    private const long DefaultBaseVersion = 1;
 
-    /// <summary>How many bits of a base's number distinguish writers with equal times.</summary>
+    /// <summary>How many bits of a base's version distinguish writers with equal times.</summary>
     private const int WriterBits = 10;
 
     internal static Sum None { get; } = new(ImmutableSortedDictionary<ulong, (long, string)>.Empty);
@@ -95,7 +95,7 @@ public static class SumParts
 
     /// <summary>Returns a copy whose base is replaced by a default.</summary>
     internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) =>
-        sum.WithBase(DefaultBaseNumber, number);
+        sum.WithBase(DefaultBaseVersion, number);
 
     /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
@@ -119,13 +119,16 @@ public static class SumParts
         var parts = sum.Parts;
         // This skips the base, the scale and earlier cancellations, whose keys are not origins.
         var partsOfWriters = sum.Parts.Where(part => HasOrigin(writers, part.Key));
-        foreach (var (origin, (number, amount)) in partsOfWriters)
+        foreach (var (origin, (version, amount)) in partsOfWriters)
         {
+            // A cancellation has the version of the part that it cancels. So if one writer cancels B's 3, and another
+            // B's later 5, the merge keeps -5.
             var negated = Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(amount)));
-            parts = parts.SetItem(~origin, (number, negated));
+            parts = parts.SetItem(~origin, (version, negated));
         }
 
-        // The base is not cancelled by another part, but overwritten with 0.
+        // The base is not cancelled by another part, but overwritten with 0. As for a default, its version rises only
+        // by 1, so a later assignment wins over it.
         return parts.ContainsKey(BaseKey) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
     }
 
@@ -133,9 +136,9 @@ public static class SumParts
     /// Sets the sum to a value. Of concurrent assignments the latest wins, and concurrent additions are kept.
     /// </summary>
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, VersionVector writers, in Stamp stamp) =>
-        sum.Cleared(writers).WithBase(NumberOf(stamp), value);
+        sum.Cleared(writers).WithBase(VersionOf(stamp), value);
 
-    // The higher number wins, and the greater text breaks a tie.
+    // The higher version wins, and the greater text breaks a tie.
     private static bool IsNewer((long Number, string Part) part, (long Number, string Part) existing) =>
         part.Number != existing.Number
             ? part.Number > existing.Number
@@ -144,8 +147,8 @@ public static class SumParts
     // Write numbers start at 1, so a version vector that knows an origin at all covers its write 1.
     private static bool HasOrigin(VersionVector writers, ulong origin) => writers.Has(Stamp.At(1, origin));
 
-    // The number of a base or a scale: the write's time, with some bits of its origin to break ties.
-    private static long NumberOf(in Stamp stamp) =>
+    // The version of a base or a scale: the write's time, with some bits of its origin to break ties.
+    private static long VersionOf(in Stamp stamp) =>
         (stamp.Time << WriterBits) | (long)(stamp.Origin % (1 << WriterBits));
 
     /// <summary>How many digits follow the point in a number without an exponent.</summary>
@@ -165,14 +168,14 @@ public static class SumParts
     private static Sum WithScale(this Sum sum, int scale, in Stamp stamp)
     {
         var zero = scale == 0 ? "0" : "0." + new string('0', scale);
-        return new Sum(sum.Parts.SetItem(ScaleKey, (NumberOf(stamp), zero)));
+        return new Sum(sum.Parts.SetItem(ScaleKey, (VersionOf(stamp), zero)));
     }
 
-    private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value)
+    private static Sum WithBase(this Sum sum, long version, ReadOnlySpan<byte> value)
     {
-        // The number always rises, so that the new base wins a merge with the old one.
-        var newNumber = Math.Max(number, sum.Parts.GetValueOrDefault(BaseKey).Number + 1);
+        // The version always rises, so that the new base wins a merge with the old one.
+        var newVersion = Math.Max(version, sum.Parts.GetValueOrDefault(BaseKey).Number + 1);
         var amount = Encoding.ASCII.GetString(WithoutExponent(value));
-        return new Sum(sum.Parts.SetItem(BaseKey, (newNumber, amount)));
+        return new Sum(sum.Parts.SetItem(BaseKey, (newVersion, amount)));
     }
 }

@@ -12,7 +12,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
 /// and C. D starts the job, and responds at once without a result. It gives the same response to the leader's next
 /// requests, until it has compared the partition with all three sources, and so has their rows.
-/// PartitionJobs.Batches.cs fills small partitions together.
+/// <para>
+/// Small partitions are slow to fill one by one. So a fill first joins a <c>FillBatch</c> (PartitionJobs.Batches.cs),
+/// which fetches many together, and lists those that it has finished in <c>Filled</c>. The others then run alone.
+/// </para>
 /// </remarks>
 internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
 {
@@ -43,12 +46,13 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         new(kind, StorageKeys.Of(partition, []), Argument: (ulong)ticket, Record: BitConverter.GetBytes(sources));
 
     /// <summary>
-    /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running. One way
-    /// means that another replica rejected the rows that it was sent, as it does on a low disk. Only a finished job has
-    /// a result. The completeness is a constant, because a placed table tracks that by its layout instead.
+    /// Reads a job's result from a response; null while it has none. The bytes are the counts of compared, fetched and
+    /// sent rows (i64 each), and a flag (u8) that another replica rejected the rows that it was sent.
     /// </summary>
     public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
+        // Two values are not sent. Only a finished job has a result. And the completeness (whether the other replica
+        // may lack writes) is unused for a placed table, whose layout says which disks have all rows.
         var bytes = response.Record.Span;
         return bytes.IsEmpty
             ? null

@@ -39,7 +39,8 @@ internal sealed partial class PartitionMover
         // time. So the next batch is larger.
         var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(current, layouts) >= MoveLimits.Maximum;
 
-        // The numbers of the partitions to move. Those with the fewest surviving disks come first.
+        // The numbers of the partitions to move. Those with the fewest surviving disks come first. A disk survives
+        // (ExistingDisks) as long as one of the members (Candidates) still has it.
         var misplaced = Enumerable
             .Range(0, layouts.Length)
             .Where(number => !WasMoving(number) && !HasPlannedOwners(number))
@@ -86,9 +87,14 @@ internal sealed partial class PartitionMover
         committed.Partitions.Where((before, number) => layouts[number].Owners == before.Next).Count();
 
     /// <summary>
-    /// Whether a move may start now. It must not be one that would be cancelled at once (<see cref="CannotFinish"/>).
-    /// Its surviving owners and its fetchers must all respond, because each fetcher reads from every such owner. And
-    /// each fetcher must be below its limit of moves.
+    /// Whether a move may start now. There are three conditions:
+    /// <list type="number">
+    /// <item>Each fetcher is below its limit of moves.</item>
+    /// <item>The move would not be cancelled at once (<see cref="CannotFinish"/>), as when most current owners are
+    /// lost, or a new owner has left or has a low disk.</item>
+    /// <item>The fetchers and the surviving owners all respond, because each fetcher reads from every such
+    /// owner.</item>
+    /// </list>
     /// </summary>
     private static bool CanStart(
         PartitionLayout move,

@@ -124,9 +124,10 @@ internal sealed partial class LeaderlessRows
             return null;
         }
 
-        // ConflictOpen tells the client that nothing was done. But a browser, for example, may resend a put without
-        // telling its caller, and one of the versions may be from the first sending. Such a put is rejected later, as a
-        // retry. The row exists, because it has live versions, and there is no context since which it could change.
+        // ConflictOpen tells the client that nothing was done. That could be false for a put that a browser may have
+        // sent twice: its first sending may have made one of these versions. So such a put passes here, and is rejected
+        // with an unknown outcome when its new version is built (VersionedWrite).
+        // The row exists, because it has live versions. hasChanged compares with a context, and this write has none.
         var mayBeOwnVersion = write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
         return mayBeOwnVersion ? null : new RowOutcome.ConflictOpen(liveVersions);
     }

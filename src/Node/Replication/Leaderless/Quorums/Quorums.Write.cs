@@ -114,8 +114,9 @@ internal sealed partial class Quorums
         var hasReadSameOwners = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version;
         var usableRead = hasReadSameOwners ? read : null;
 
-        // Write locally first. A replica that misses the write gets a hint, which is only the key, so the record must
-        // be here when the hint is delivered. A node that is refilling its disk also reads it here.
+        // Write locally first, because other replicas may need the record from here. If one misses the write, this node
+        // remembers only the row's key (a hint), and later sends what it has stored. If one acknowledges the write and
+        // then loses its disk, it refills that disk from the others, including this one.
         WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, usableRead);
         SendToOthers(round, quorum, write, usableRead);
         return round;

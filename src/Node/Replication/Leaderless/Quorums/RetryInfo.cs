@@ -93,6 +93,11 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// Whether a row may have been written or deleted since the first attempt started, so that a retry could undo that.
     /// The write in question can also be the first attempt itself.
     /// </summary>
+    /// <remarks>
+    /// The hard case is a row without any trace. For example, the first attempt puts it at 10:00, another client
+    /// deletes it at 10:01, and a sweep removes the tombstone. The row now looks as if it had never existed. Only the
+    /// floor remains, which is then 10:01 or later. So such a row counts as possibly deleted at the time of the floor.
+    /// </remarks>
     /// <param name="row">The row as it is now.</param>
     /// <param name="record">The same row, encoded.</param>
     /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
@@ -102,30 +107,36 @@ internal sealed record RetryInfo(RetryKind Kind)
         var now = clock.Now;
         // The time of the row's last write or delete; 0 if it has neither a value nor a tombstone.
         var latest = Tombstones.Latest(row.Seen);
-        var isMissing = latest == 0;
+        var hasNoTrace = latest == 0;
 
         // There are three kinds of evidence, the best first. One: the client knows the row's revision from before its
         // first attempt.
         if (Revision is { } revision)
         {
-            // A row that the client knew and that is missing now was deleted, if a later tombstone has been removed.
-            var mayBeDeletedAndForgotten = isMissing && revision > 0 && floor > revision;
+            // The client saw the row, which is gone now. Its tombstone was later than that revision, and so is the
+            // floor.
+            var mayBeDeletedAndForgotten = hasNoTrace && revision > 0 && floor > revision;
             return latest > revision || mayBeDeletedAndForgotten;
         }
 
-        // Two: the replicas remember the row's state from when an earlier attempt read it. An equal state proves
-        // nothing for a missing row, because a tombstone may have been written and forgotten meanwhile.
+        // Two: the replicas remember the row's state from when an earlier attempt read it.
         if (StatesBefore.Count > 0)
         {
             var hasChanged = !StatesBefore.Contains(ReplicaRecord.StateOf(record));
-            if (hasChanged || !isMissing)
+            if (hasChanged)
             {
-                return hasChanged;
+                return true;
+            }
+
+            // An equal state proves that nothing was written, unless the row had no trace then, and has none now.
+            if (!hasNoTrace)
+            {
+                return false;
             }
         }
 
-        // Three: the age that the client has sent. A missing row may have been deleted as late as the floor.
-        return MayBeAfterFirstAttempt(changedAt: isMissing ? floor : latest, now, clock.Skew);
+        // Three: the age that the client has sent.
+        return MayBeAfterFirstAttempt(changedAt: hasNoTrace ? floor : latest, now, clock.Skew);
     }
 
     /// <summary>

@@ -19,7 +19,10 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     /// </summary>
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
-    /// <summary>For each voter, the inputs with which all deliveries to it were last found finished.</summary>
+    /// <summary>
+    /// For each voter, the <see cref="JobInputs"/> with which all deliveries to it were last found finished. They are a
+    /// snapshot of what can make a delivery due, such as the members and the table definitions.
+    /// </summary>
     private readonly ConcurrentDictionary<string, JobInputs> _finishedWith = new(StringComparer.Ordinal);
 
     /// <summary>
@@ -34,6 +37,7 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
     public async Task RunDueAsync(string node, CancellationToken stop)
     {
+        // If nothing has changed since all deliveries were finished, the tables need not be checked again.
         var inputs = services.ReadJobInputs();
         if (inputs == _finishedWith.GetValueOrDefault(node))
         {

@@ -156,9 +156,14 @@ internal sealed partial class FolderGuard
     /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's, and
     /// keeps no table. The exception is this node's own folder from an older release, which keeps all.
     /// </summary>
+    /// <remarks>
+    /// The danger is to decide too early. For example, a node starts with an empty Raft log, and its own folder names
+    /// the history H. Until the log arrives, <c>nodes.HistoryId</c> is a placeholder: the cluster id. The folder looks
+    /// foreign then, and dropping its tables would be wrong. Two signs show that the id is final: it differs from the
+    /// cluster id, or the log has already brought the definition of a table without a leader.
+    /// </remarks>
     /// <returns>
-    /// Null while <c>nodes.HistoryId</c> may still change. A node with an empty log uses the cluster id in its place.
-    /// So the id is final once it differs from the cluster id, or the log has got as far as a table without a leader.
+    /// Null while <c>nodes.HistoryId</c> may still change.
     /// </returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {

@@ -79,8 +79,8 @@ internal sealed partial class LocalReplicaManager
 
         _servedTables.Remove(table => table > fork && !idsToRefill.Contains(table));
 
-        // A node that has lost a disk lists all tables that the disk may have had. Restore any such entry that was just
-        // removed.
+        // If this node has lost an earlier disk, the tables that the disk may have had must stay listed, so that they
+        // are refilled. The line above may have removed some of them, and this lists them again.
         RecordLostTables();
     }
 
@@ -95,8 +95,8 @@ internal sealed partial class LocalReplicaManager
 
     /// <summary>
     /// The ids that stay on the list of served tables even if the folder drops them: those of the cluster's own tables
-    /// that all voters store. This node may have acknowledged writes to such a table, in a folder that the present one
-    /// has replaced, so the others must refill it.
+    /// that all voters store. For example, this node acknowledges writes to the cluster's table 120. Then its folder is
+    /// replaced by one from the former history. Those writes are now missing here, so the others must refill 120.
     /// </summary>
     private List<long> IdsToRefill(bool isForkCertain)
     {

@@ -24,7 +24,11 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <summary>The limit of ancestors, because every frame between replicas carries them.</summary>
     private const int MaxAncestors = 8;
 
-    /// <summary>The id that stands for all histories before a recovery by a release that recorded no lineage.</summary>
+    /// <summary>
+    /// The id of a placeholder among the ancestors. Releases before 0.4.0 record no lineage. So if one of them
+    /// recovered H1 as H2, the id H1 is unknown when H2 is recovered as H3. The ancestors of H3 are then H2 and this
+    /// placeholder, which matches any unknown id.
+    /// </summary>
     private const ulong Unrecorded = ulong.MaxValue;
 
     /// <summary>What <see cref="IndexOf"/> returns for a history that is no ancestor.</summary>
@@ -50,6 +54,8 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         }
 
         var named = IndexOfAncestorNamedBy(metadata);
+
+        // The id is not reliable if release 0.3.0 wrote it.
         if (!metadata.IsHistoryReliable)
         {
             return InferForkOfOlderRelease(metadata, named, hasRunHere);
