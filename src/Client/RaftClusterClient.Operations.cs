@@ -6,7 +6,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <content>Compaction and node diagnostics, for operators.</content>
+/// <content>
+/// The part of the cluster's client for operators: compaction and node diagnostics. <c>_dispatcher</c> sends the calls,
+/// either with retries at any node, or once to a given one.
+/// </content>
 public partial class RaftClusterClient
 {
     /// <summary>Drops history below a revision, on every node; never current rows.</summary>

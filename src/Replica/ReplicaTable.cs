@@ -47,9 +47,9 @@ public sealed class ReplicaTable<T>
     )
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        // A list is a write: rows beyond the first page are copied to a side table, so that later changes don't affect
-        // them. The variable rest is the id of that copy, or null if the first page has all rows.
-        var (page, rest) = await _store
+        // Rows beyond the first page are copied to a side table, so that later changes don't affect them. That is why
+        // a list needs write transactions. copyId names that copy, and is null if the first page has all rows.
+        var (page, copyId) = await _store
             .WriteAsync(() => _store.Visible.BeginList(Name, prefix), cancellation)
             .ConfigureAwait(false);
         try
@@ -61,7 +61,7 @@ public sealed class ReplicaTable<T>
                     yield return Typed(row);
                 }
 
-                page = rest is { } list
+                page = copyId is { } list
                     ? await _store.WriteAsync(() => _store.Visible.TakePage(list), cancellation).ConfigureAwait(false)
                     : [];
             }
@@ -69,7 +69,7 @@ public sealed class ReplicaTable<T>
         finally
         {
             // The caller has stopped early, so delete the rest of the copy, even if the call was cancelled.
-            if (rest is { } list && page.Count > 0)
+            if (copyId is { } list && page.Count > 0)
             {
                 await _store.WriteAsync(() => _store.Visible.EndList(list), default).ConfigureAwait(false);
             }
@@ -99,21 +99,25 @@ public sealed class ReplicaTable<T>
     /// <summary>Creates the change that <see cref="PatchAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Patch(ReplicaRow<T> read, T value)
     {
-        // A change is uploaded as two rows: the base, which the app saw, and the value, which it wants.
-        // First find the changed columns. The stored row goes through the app's type for that, so that columns which
-        // the type drops or formats differently don't count. read.Value won't do, because the app may have mutated it.
+        // A change is uploaded as two rows: the base, which the app saw, and the value, which it wants. For example,
+        // {name: "Ada", visits: 1, city: "Rome"} is stored, the app's type has no city, and the app sets visits to 2.
+        // Only visits has changed. The base is the stored row, and the value is that row with visits 2 and its city.
+
+        // 1. Find the changed columns. The stored row goes through the app's type, so that columns which the type drops
+        // or formats differently don't count. read.Value won't do, because the app may have mutated it.
         var stored = RequireSameTable(read).Json;
         var before = new RowJson(JsonOf(ValueOf(stored)));
         var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
-        // The cluster checks a plain column for conflicts by comparing it with the base, so there the base keeps the
-        // JSON as it was stored. To a merged column, such as a sum, the cluster applies the difference between base and
-        // value, so there both must be written by the app's type.
+        // 2. Build the base. The cluster compares a plain column with its own, so that keeps its stored JSON. But to a
+        // merged column, such as a sum, it applies the difference between base and value. So a changed one is taken
+        // as the app's type writes it, as it will be in the value.
         var shape = _store.Rows.ShapeOf(Name);
         var baseRow = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
-        // CopyColumns changes baseRow in place, so the base is serialized first, and then turned into the new value.
         var baseJson = baseRow.ToBytes();
+
+        // 3. The value is the base with the changed columns. CopyColumns overwrites them in baseRow itself.
         var valueJson = baseRow.CopyColumns(changed, after).ToBytes();
 
         // Earlier has what the app has already written from this same read, so that its writes don't conflict.

@@ -123,7 +123,8 @@ internal sealed class TableShape
     private static byte[]? NullIf(bool isNullable) => isNullable ? _null : null;
 
     /// <summary>
-    /// The JSON of a declared default; null for "now" and "uuid", whose values only the cluster generates.
+    /// The JSON of a declared default; null for "now" and "uuid", whose values only the cluster generates. A
+    /// default of the form <c>{"constant":"now"}</c> means the inner value itself, here the text "now".
     /// </summary>
     private static byte[]? ConstantOf(JsonElement json) =>
         json.ValueKind switch

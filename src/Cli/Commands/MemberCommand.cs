@@ -241,9 +241,7 @@ internal static class MemberCommand
     }
 
     /// <summary>
-    /// Returns why one member can't replace another, or null. The replacement may already be a voter if an interrupted
-    /// command is repeated, as with 4 voters that become 3 again. But if the removal would reduce fault tolerance, as
-    /// from 3 voters to 2, the user has probably named an ordinary member by mistake.
+    /// Returns why one member can't replace another; null if it can.
     /// </summary>
     private static string? ValidateReplacement(
         IReadOnlyList<ListedMember> members,
@@ -265,11 +263,12 @@ internal static class MemberCommand
                 + $"then start it with an empty folder and --join.";
         }
 
-        // n voters tolerate (n - 1) / 2 failures. Check whether one voter fewer would tolerate less.
-        if (
-            members.Any(member => member.Id == replacement && member.Role == "voter")
-            && (voters - 2) / 2 < (voters - 1) / 2
-        )
+        // The replacement votes already if an interrupted command is repeated: 3 voters have become 4, and go back
+        // to 3. But from 3 voters to 2, the user has probably named an ordinary member by mistake. The two cases
+        // differ in whether the removal costs fault tolerance: n voters tolerate (n - 1) / 2 failures.
+        var votesAlready = members.Any(member => member.Id == replacement && member.Role == "voter");
+        var losesFaultTolerance = (voters - 2) / 2 < (voters - 1) / 2;
+        if (votesAlready && losesFaultTolerance)
         {
             return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. "
                 + $"'raftctl member remove {oldMember}' only removes {oldMember}.";

@@ -174,6 +174,10 @@ internal static class ClusterChecks
     /// the older one; null if not. This finding replaces the comparison of state hashes, whose advice to rebuild would
     /// destroy the older history.
     /// </summary>
+    /// <remarks>
+    /// Nodes with one history report the same time for its first write. For example, n1 and n2 lost their disks on
+    /// Friday, and report a first write of that day. n3 reports one of Monday, so it has the older history.
+    /// </remarks>
     private static Finding? TwoHistories(IReadOnlyList<ExaminedNode> nodes)
     {
         // A node has an older history if it knows a write from before the first write of another node.
@@ -182,7 +186,7 @@ internal static class ClusterChecks
         // The new history may have no write yet. The older one is then on the nodes that have writes and no leader.
         if (older is [] && nodes.Any(LeadsWithoutWrites))
         {
-            older = [.. nodes.Where(one => EarliestWrite(one) is not null && one.View.Status!.Leader is null)];
+            older = [.. nodes.Where(node => EarliestWrite(node) is not null && node.View.Status!.Leader is null)];
         }
 
         var names = string.Join(", ", older.Select(node => node.Name));

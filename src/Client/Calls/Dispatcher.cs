@@ -115,11 +115,14 @@ internal sealed class Dispatcher(
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
             var limits = AttemptSender.LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
-            // The batcher returns null if it has applied nothing, and the write must be sent on its own.
             var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
-            // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
-            // the node would take the other form for a different write.
-            isUnbatched |= batched is null && !failures.MayBeApplied;
+            // The batcher returns null if the node takes no batches, or has rejected this one. The write is then sent
+            // on its own from now on, unless an earlier batch may have applied it: see MustStayBatched.
+            if (batched is null && !failures.MayBeApplied)
+            {
+                isUnbatched = true;
+            }
+
             var attempt =
                 batched
                 ?? (isUnbatched ? await _sender.SendAsync(call, endpoint, limits, cancellation) : MustStayBatched());
@@ -226,8 +229,9 @@ internal sealed class Dispatcher(
     }
 
     /// <summary>
-    /// The result for a write whose batch was rejected, although an earlier batch may have applied it. It must not be
-    /// sent on its own, so it counts as not sent, and the next attempt is a batch again.
+    /// The result for a write whose batch was rejected, although an earlier batch may have applied it. Its idempotency
+    /// key may then be bound to the batched form, and the node would take the same write on its own for a different
+    /// one. So it counts as not sent, and the next attempt is a batch again.
     /// </summary>
     private static Attempt.NotSent MustStayBatched() =>
         new(

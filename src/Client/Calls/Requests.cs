@@ -70,7 +70,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             AdvancesSession = true,
             Timeout = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
-            IsRepeat = repeatsOtherCall ? true : FirstAttemptFlag(method, target, write),
+            IsRepeat = IsRepeatAtFirst(method, target, write),
             RepeatsOtherCall = repeatsOtherCall,
             FirstTriedAt = TimestampAgo(write.RepeatsAfter ?? TimeSpan.Zero),
         };
@@ -152,12 +152,17 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         };
 
     /// <summary>
-    /// Whether a new call tells the node that it is no retry: false if it does, and null for no header. That matters
-    /// only for a write that could add to a sum twice in a table without a leader: a patch, a transaction, or a write
-    /// with a context (<c>Resolve</c>).
+    /// What a call's first attempt tells the node: true for "this is a retry", false for "this is none", and null for
+    /// no header. "None" matters only for a write that could add to a sum twice in a table without a leader: a patch,
+    /// a transaction, or a write with a context (<c>Resolve</c>).
     /// </summary>
-    private static bool? FirstAttemptFlag(HttpMethod method, string target, WriteOptions write)
+    private static bool? IsRepeatAtFirst(HttpMethod method, string target, WriteOptions write)
     {
+        if (write.RepeatsAfter is not null)
+        {
+            return true;
+        }
+
         var mayAddToSum = method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null;
 
         // If the caller has supplied the idempotency key, an earlier call may have used it.

@@ -198,7 +198,8 @@ public sealed class ConflictClient
     }
 
     /// <summary>
-    /// Returns the query string that preserves the row's expiry. For a shared table the node does that itself.
+    /// Returns the query string that preserves the row's expiry, which a put would otherwise reset. For example, the
+    /// versions have 10 s and 60 s left. Taking the first one's value keeps 10 s, and a new value gets 60 s.
     /// </summary>
     private async Task<string> ExpiryQueryAsync(
         string table,
@@ -209,21 +210,24 @@ public sealed class ConflictClient
     {
         // Read again, because time has passed while the caller chose a value.
         var versions = (await GetAsync(table, key, cancellation))?.Versions ?? [];
+
+        // No version expires, or the table is shared: there the node reports no TTL, and keeps the expiry itself.
         if (versions.All(static version => version.TtlMs is null))
         {
             return "";
         }
 
-        // Use the latest expiry of the versions that equal the new value, or else of all versions. Two values mean
-        // "never", and win: null in a table without a default TTL, which needs no parameter, and 0 in one with it.
+        // The versions that equal the new value decide, or else all versions. The latest expiry among them wins.
         var matching = versions.Where(version => IsSame(version.Value, value)).ToList();
         var ttls = (matching.Count > 0 ? matching : versions).Select(static version => version.TtlMs).ToList();
+
+        // Null is a version that never expires, in a table without a default TTL. A plain put does the same.
         if (ttls.Contains(null))
         {
             return "";
         }
 
-        // Nodes reject a TTL below 100 ms.
+        // 0 is a version that never expires, in a table with a default TTL. Nodes reject a TTL below 100 ms.
         return ttls.Contains(0)
             ? "?ttl=never"
             : string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, ttls.Max()!.Value)}ms");

@@ -63,8 +63,9 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         // A feed has two phases. If the query asks for one, a snapshot of all rows comes first, and Next is null until
         // it is complete. Then the transactions follow, and Next is the revision at which to reconnect.
         var outage = new FeedOutage(_dispatcher, _query.Patience);
-        // Whether the feed is bound to its history: a node has served it, or it has already switched once.
-        var isBoundToHistory = false;
+        // Whether the feed may still switch to a restored cluster's history: no node has served it, and it has not
+        // switched before.
+        var maySwitchHistory = true;
         // The position of the snapshot's last delivered row, after which the next connection continues.
         string? resume = null;
         // Each iteration connects to one node, and reads its feed until the node closes it or the connection fails.
@@ -94,7 +95,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 {
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
-                    isBoundToHistory = true;
+                    maySwitchHistory = false;
 
                     // The first rows of this connection begin the snapshot, unless it resumes one.
                     var isFirst = resume is null;
@@ -131,13 +132,14 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 }
             }
 
-            // A restored cluster rejects the token of the old history, and the client then adopts the new one. The
-            // feed may switch too, but only if it has neither requested nor delivered anything of the old history.
-            var hasNewHistory = _dispatcher.TryResetSession(_history, failed);
-            if (hasNewHistory && Next is null && !isBoundToHistory)
+            // The client's token may be from before a restore. The node then rejects it, and the client adopts the new
+            // one. A feed that has neither a revision to resume at nor a connection behind it does the same. Any other
+            // feed treats the rejection as a failure, because its revisions would mean other changes now.
+            var wasRestored = _dispatcher.TryResetSession(_history, failed);
+            if (wasRestored && Next is null && maySwitchHistory)
             {
                 _history = _dispatcher.SessionToken;
-                isBoundToHistory = true;
+                maySwitchHistory = false;
             }
             else if (failed is not null)
             {
@@ -197,7 +199,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         return true;
     }
 
-    /// <summary>Handles a line that is not an event.</summary>
+    /// <summary>Advances the cursor for a progress or closing line, and throws for an error line.</summary>
     /// <returns>Whether this node's feed has ended, so that the next connection should be opened at once.</returns>
     private bool HandleControlLine(FeedLine line, Uri endpoint)
     {

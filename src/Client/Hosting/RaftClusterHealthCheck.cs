@@ -3,6 +3,10 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace RaftCluster.Client;
 
 /// <summary>Reports healthy if a linearizable read succeeds, and degraded if only a local read does.</summary>
+/// <remarks>
+/// Each read is a probe of the client, which returns the node that served it. With a timeout of 1 s, both reads start
+/// at once, and have 750 ms. One that has not succeeded after a quarter of that is also sent to every endpoint.
+/// </remarks>
 internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealthCheck
 {
     /// <summary>
@@ -30,9 +34,10 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
             return HealthCheckResult.Healthy("A majority serves.", Data(served));
         }
 
-        // Degraded means that only the local read worked. But "forbidden" is a failure: a token that may read no rows
-        // can still pass the local probe, which falls back to the node's view of the cluster.
-        return (await localRead).Served is { } localSource && failed is not RaftClusterException { Code: "forbidden" }
+        // A token that may read no rows is a mistake in the setup, and not a degraded cluster. Its local probe still
+        // succeeds, because that falls back to reading the node's status.
+        var isTokenForbidden = failed is RaftClusterException { Code: "forbidden" };
+        return (await localRead).Served is { } localSource && !isTokenForbidden
             ? HealthCheckResult.Degraded(
                 $"Only a node's replica can be read: " + $"{failed!.Message}",
                 failed,

@@ -10,8 +10,8 @@ namespace RaftCluster.Extensions.Caching;
 /// </summary>
 /// <remarks>
 /// The hard part is deleting chunks. Those that the entry does not refer to may be of a replaced value, or of a value
-/// whose entry another process is about to write. So <see cref="RemoveUnusedAsync"/> deletes them only if their entry
-/// is known to have been written, or if they are old. A row's revision gives its age: here it is a time.
+/// whose entry another process is about to write. In the cache's table a row's revision is the time of its write, in
+/// microseconds, so it tells how old a chunk is.
 /// </remarks>
 internal sealed class ChunkedValues(CacheTable table)
 {
@@ -104,8 +104,15 @@ internal sealed class ChunkedValues(CacheTable table)
     }
 
     /// <summary>
-    /// Deletes the chunks that a write has made obsolete, and those that earlier writers left behind.
+    /// Deletes the chunks that a write has made obsolete, and those that earlier writers left behind. A value is
+    /// finished once its entry was written. If it is finished and not the current one, it never will be again.
     /// </summary>
+    /// <remarks>
+    /// For example, two processes read the entry of value A, and replace it with B and then C. Both know that A is
+    /// finished. But C's writer can't tell whether the chunks of B are replaced or still wait for their entry, and the
+    /// same holds the other way round. So each writer that sees such a third value marks its own as finished, and lists
+    /// the chunks again. The last to do so sees both markers, and deletes B.
+    /// </remarks>
     /// <param name="key">The entry's key.</param>
     /// <param name="ownEntry">The entry that was written.</param>
     /// <param name="replaced">The entry that was there just before.</param>
@@ -128,30 +135,30 @@ internal sealed class ChunkedValues(CacheTable table)
 
         try
         {
+            // 1. If another writer's chunks are there, tell it that this value is finished, and look for its marker.
             var chunks = await ListChunksAsync(key, cancellationToken);
             var hasThirdValue = chunks.Exists(chunk => IdOf(chunk) != ownEntry.Id && IdOf(chunk) != replaced?.Id);
             if (ownEntry.Parts > 0 && hasThirdValue)
             {
-                // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
-                // and then lists again, so the last one sees them all.
                 await MarkFinishedAsync(key, ownEntry, cancellationToken);
                 chunks = await ListChunksAsync(key, cancellationToken);
             }
 
-            // Collect the values whose entry was written. If such a value is not the current one, it never will be
-            // again, so its chunks can go.
+            // 2. The finished values are those with a marker, this one, and the one that it replaced.
             var finished = chunks
                 .Where(chunk => chunk.Key.EndsWith(Finished, StringComparison.Ordinal))
                 .Select(IdOf)
                 .Append(ownEntry.Id)
                 .Append(replaced?.Id)
                 .ToHashSet();
+
+            // 3. Find the current value. A table that reads from one replica may still show the entry from before.
             var row = await table.GetAsync(key.Row, cancellationToken);
-            // A table that reads from one replica may still show the entry from before.
             var current = row is null || row.Revision < written ? ownEntry : CacheRow.Read(row);
+
+            // 4. Delete the other values if they are finished, or so old that their writer must have given up.
             foreach (var chunk in chunks.Where(chunk => IdOf(chunk) != current?.Id))
             {
-                // Chunks that are not known to be finished may belong to a write that is still under way.
                 var isAbandoned = chunk.Revision < written - AbandonedAfterMicroseconds;
                 if (finished.Contains(IdOf(chunk)) || isAbandoned)
                 {

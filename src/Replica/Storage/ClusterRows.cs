@@ -28,6 +28,8 @@ internal sealed record ListingProgress(string History, long Revision, string Col
 /// then on <see cref="ApplyChanges"/> stores the batches of the change feed. <c>scopes</c> has each scope's cursor
 /// (<c>next</c>) and columns. All methods that write run inside the caller's transaction.
 /// </remarks>
+/// <param name="file">The device's file.</param>
+/// <param name="scopes">The scopes that the app asks for now. The file may still have those of an earlier run.</param>
 internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 {
     /// <summary>
@@ -40,7 +42,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     private const string LastKeyOfBatch =
         "SELECT max(key) FROM (SELECT key FROM staged WHERE scope = $1 ORDER BY key LIMIT 256)";
 
-    // Replaced as a whole, so that any thread may read it.
+    // The scopes that the file has. The dictionary is replaced as a whole, so that any thread may read it.
     private volatile Dictionary<Scope, ScopeState> _states = [];
 
     /// <summary>A scope's state; that of a scope which was never listed if it is unknown.</summary>

@@ -14,7 +14,12 @@ internal sealed class SqliteFile : IDisposable
     /// <summary>The error code <c>SQLITE_BUSY</c>: another connection has locked the file.</summary>
     private const int Busy = 5;
 
-    /// <summary>The tables of a new file. docs/internals/formats/replica.md says what each holds.</summary>
+    /// <summary>
+    /// The tables of a new file. <c>device</c> is one row with the device's id and its last upload number. <c>rows</c>
+    /// has the downloaded rows, and <c>scopes</c> how far each download is. <c>writes</c> is the outbox, and
+    /// <c>uploads</c> has the batches in which it is sent. <c>edits</c> has the local changes of rows that no download
+    /// includes yet, and <c>tops</c> combines them into one for each row.
+    /// </summary>
     private const string Tables = """
         CREATE TABLE device(id TEXT NOT NULL, number INTEGER NOT NULL, history TEXT, is_checked INTEGER NOT NULL,
             synced INTEGER);
@@ -47,8 +52,8 @@ internal sealed class SqliteFile : IDisposable
         """;
 
     /// <summary>
-    /// <c>listed</c> holds the rest of a long list that the app is reading page by page. <c>spans</c> is the cache of
-    /// <see cref="EditSpans"/>.
+    /// <c>listed</c> holds the rest of a long list that the app is reading page by page. <c>spans</c> caches combined
+    /// runs of a row's edits, so that its entry in <c>tops</c> is quickly rebuilt when an edit is removed.
     /// </summary>
     private const string TemporaryTables = """
         CREATE TEMP TABLE listed(list INTEGER, key TEXT, value BLOB NOT NULL, is_pending INTEGER NOT NULL,

@@ -5,6 +5,11 @@ namespace RaftCluster.Cli;
 /// <summary>
 /// <c>raftctl backup</c>: takes backups of a running cluster, checks them, and makes a new cluster of them.
 /// </summary>
+/// <remarks>
+/// Only <c>raftcluster-node</c> knows the file formats. So <c>list</c>, <c>verify</c> and <c>restore</c> turn their
+/// options into its arguments, and <see cref="NodeTool"/> runs it and passes its output and exit code on. An archive
+/// is a folder or bucket of scheduled backups. <see cref="ArchiveOptions"/> adds the options for reading one.
+/// </remarks>
 internal static class BackupCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>

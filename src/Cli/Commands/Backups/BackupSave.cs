@@ -255,10 +255,10 @@ internal sealed class BackupSave
             ?? statuses.FirstOrDefault()
             ?? await client.GetStatusAsync(context.Cancellation);
         var named = context.Parsed.GetValue(_node);
-        var silent =
-            statuses.Length == 0 || named is not null
-                ? []
-                : views.Where(view => view.Status is null && view.Id is not null).ToArray();
+
+        // Pass over the nodes that gave no status, unless the user named a node, or all were silent at that moment.
+        var skipsSilentNodes = statuses.Length > 0 && named is null;
+        var silent = skipsSilentNodes ? views.Where(view => view.Status is null && view.Id is not null).ToArray() : [];
         foreach (var view in silent)
         {
             await context.Terminal.Error.WriteLineAsync(

@@ -14,9 +14,13 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <summary>The pause before a retry.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
+    // The definition of the table that the rows go to, read on first use. An import into kv never needs it.
     private readonly Lazy<Task<TableDefinition?>> _table = new(() =>
         client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation)
     );
+
+    /// <summary>Whether the rows go to kv, and not to a table of JSON rows.</summary>
+    private bool IsForKv => !plan.HasColumns;
 
     /// <summary>
     /// Writes a row. An exported row may be too large for a plain put (<c>too-large</c>), or have a key that its table
@@ -28,12 +32,12 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var timeLeft = plan.TimeToLiveOf(row);
-        // A row that had no expiry must not get the default TTL of its new table. That is known of an exported row
-        // without a TTL, and of a leased row that is imported without its lease.
+        // A row that is meant to stay must not get the default TTL of its new table. Without a time left, two kinds are
+        // meant to stay: an exported row, whose export would have shown its TTL, and one imported without its lease.
         var overridesTableTtl =
             timeLeft is null
             && (row.IsListed || row.IsLeased)
-            && plan.HasColumns
+            && !IsForKv
             && (await _table.Value)?.Leaderless?.TimeToLive is not null;
         var options = new WriteOptions
         {
@@ -62,7 +66,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
 
     private Task<PutResult> SendAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
     {
-        if (plan.HasColumns)
+        if (!IsForKv)
         {
             return PutInTableAsync(key, row, options, isStopped);
         }

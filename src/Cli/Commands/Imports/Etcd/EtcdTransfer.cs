@@ -9,6 +9,11 @@ namespace RaftCluster.Cli;
 /// Makes the target's rows equal to etcd's. It first compares all rows and writes them in etcd's order, and then
 /// replays the changes since it started. It reads no rows at old revisions, so etcd may be compacted meanwhile.
 /// </summary>
+/// <remarks>
+/// For example, etcd has the keys a, b and d, and the target has a and c. The first page from etcd is a and b, so it is
+/// compared with the target's rows up to b. The last page is d, and covers all later keys of the target. There c is an
+/// extra row, which is deleted, kept or reported. When all pages are compared, the missing rows b and d are written.
+/// </remarks>
 internal sealed class EtcdTransfer(
     EtcdPlan plan,
     EtcdNodes source,
@@ -46,22 +51,25 @@ internal sealed class EtcdTransfer(
     internal async Task CompareAsync(Action<long> reportProgress, CancellationToken stop)
     {
         KeptExtraRows = 0;
-        // Nothing is put until all rows are read. The order collects them, to write them in the sequence of their etcd
-        // revisions, on which etcd's locks and elections depend.
+        // 1. Compare page by page, but put nothing yet. etcd's locks and elections depend on the sequence in which rows
+        // were written, so "order" collects the rows, with their values in "values", to sort them by etcd's revisions.
         using var values = new EtcdValues();
         var order = new EtcdOrder(values, Reached);
         var isTargetEmpty = (await _targetPages.CountAsync(plan.Target, NewestRevision, stop)).Count == 0;
         var rows = 0L;
-        for (var left = (EtcdRange?)plan.Source; left is { } part; )
+        for (var unread = (EtcdRange?)plan.Source; unread is { } range; )
         {
-            var page = await _sourcePages.ReadAsync(part, stop);
-            left = EtcdPages.Remaining(part, page);
-            var targetRange = isTargetEmpty ? (EtcdRange?)null : plan.TargetOf(part, left);
+            var page = await _sourcePages.ReadAsync(range, stop);
+            unread = EtcdPages.Remaining(range, page);
+
+            // The target's keys that this page covers: from the start of the range up to what is still unread.
+            var targetRange = isTargetEmpty ? (EtcdRange?)null : plan.TargetOf(range, unread);
             await ComparePageAsync(page, targetRange, order, stop);
             rows += page.Kvs.Count;
             reportProgress(rows / 2);
         }
 
+        // 2. Write the rows from the first one on that the target lacks, or has out of sequence.
         var (changes, count) = order.Missing();
         var written = 0L;
         await writer.WriteAsync(changes, ReportWritten, stop);

@@ -102,10 +102,11 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             );
         }
 
-        // Ignore two roles that the target adds by itself: every token has "monitor", and etcd's "root" is listed as
-        // "admin".
+        // The target lists roles differently. Every token has "monitor", and "root" is listed as "admin". So a user
+        // with only "root" in etcd has "admin" and "monitor" here, and neither is an extra role.
         var inTarget = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
-        if (inTarget.Except(inSource).Any(role => role != "monitor" && !(role == "admin" && inSource.Contains(Root))))
+        bool IsExpected(string role) => role == "monitor" || (role == "admin" && inSource.Contains(Root));
+        if (!inTarget.Except(inSource).All(IsExpected))
         {
             ReportOnce(
                 $"The user '{displayName}' stays as it is: a token of that name has roles here that it lacks in etcd."
@@ -113,7 +114,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             return;
         }
 
-        // The target's "admin" shows that the user has "root", unless the user also has a role named "admin" in etcd.
+        // Grant what the token lacks. "admin" shows that it has "root" already, unless etcd has its own role of that
+        // name for this user. Then "admin" proves nothing, and "root" is granted again.
         var hasRoot = inTarget.Contains("admin") && !inSource.Contains("admin");
         var missingRoles = inSource.Where(role => role == Root ? !hasRoot : !inTarget.Contains(role));
         foreach (var role in missingRoles)
