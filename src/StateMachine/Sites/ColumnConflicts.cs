@@ -22,6 +22,7 @@ internal static class ColumnConflicts
     {
         if (!side.Exists)
         {
+            // This side has deleted the row, so its last write (Last) is the delete.
             if (FindWinnerOverDelete(side, otherSide) is { } update)
             {
                 yield return (side.Last, update);
@@ -42,6 +43,7 @@ internal static class ColumnConflicts
                     }
 
                     break;
+                // Rare: the sides store the column by different merge rules, and only one of the two can stay.
                 case (_, { } rival) when HaveCompetingForms(column, rival, side, otherSide):
                     if (FindLossOfForm(column, rival, side, otherSide) is { } loss)
                     {
@@ -104,7 +106,11 @@ internal static class ColumnConflicts
     private static bool HaveCompetingForms(MergedColumn own, MergedColumn rival, MergedRow side, MergedRow otherSide) =>
         rival.Rank != own.Rank && (side.IsBranched || otherSide.IsBranched);
 
-    /// <summary>Of two forms, the one wins that has the later write which the other side has not seen.</summary>
+    /// <summary>Of two forms, the one with the later concurrent write wins. Null unless this side's loses.</summary>
+    /// <remarks>
+    /// Example: this side adds to a sum at time 7. The other side still knows the column's old rule, and writes a plain
+    /// value at time 9. Neither has seen the other's write, so the write at 7 loses to that at 9.
+    /// </remarks>
     private static (Stamp Lost, Stamp Winner)? FindLossOfForm(
         MergedColumn own,
         MergedColumn rival,
@@ -112,9 +118,11 @@ internal static class ColumnConflicts
         MergedRow otherSide
     )
     {
+        // Each side's latest write of the column that the other side has not seen; the time 0 if there is none.
         var ownWrite = own.LatestUnseen(side.Seen, otherSide.Seen);
         var rivalWrite = rival.LatestUnseen(otherSide.Seen, side.Seen);
-        // A time up to BeforeWrites is that of a default, or means that there is no unseen write.
+
+        // A column's default has the time BeforeWrites. No client has written it, so it is no loss.
         var isClientsWrite = ownWrite.Time > MergedEdit.BeforeWrites;
         if (isClientsWrite && ownWrite < rivalWrite)
         {

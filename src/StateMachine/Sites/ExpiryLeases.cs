@@ -22,10 +22,17 @@ namespace RaftCluster.StateMachine.Sites;
 /// Then B puts the row on a proxy lease, which never expires by itself. A lease has a different local id at each site,
 /// and one shared id at all of them.
 /// <para>
-/// The stored deadline of a timed lease can be wrong, because a keep-alive takes one of two ways. One that goes through
-/// the log recreates the lease with a later <c>Created</c>, and stores its <c>SharedId</c>: the deadline is right. One
-/// that stays in the leader's memory stores nothing: the lease outlives its deadline. So <c>ExpiryOf</c> without a time
-/// returns what is stored, and the overloads that know the time return "never" for such an outlived deadline.
+/// The stored deadline of a timed lease can be out of date. Say it is 10:05, with a TTL of five minutes, and a
+/// keep-alive arrives at 10:04. If that goes through the log, the lease is stored again with the deadline 10:09, and
+/// with a <c>SharedId</c>. If it stays in the leader's memory, the lease still says 10:05, but exists at 10:06.
+/// So there are two questions:
+/// <list type="bullet">
+/// <item>What is stored? <c>ExpiryOf(id, lease)</c> returns 10:05.</item>
+/// <item>
+/// What may the other sites be told? <c>ExpiryOf(id, lease, now)</c> and <c>ExpiryOf(rows, id)</c> return "never" at
+/// 10:06, because the real end is unknown.
+/// </item>
+/// </list>
 /// </para>
 /// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
 /// </remarks>
@@ -125,11 +132,14 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>
-    /// Tells a lease that is merely about to end from one that was kept alive in memory, and returns its expiry;
-    /// otherwise null. For example, the deadline is 12:00:00, a write arrives 50 ms later, and the leader ends the
-    /// lease after 100 ms. If the row's record already has that deadline, the write keeps it. Recording "never" instead
-    /// would make a row that is merged by columns last forever.
+    /// For a lease that is past its stored deadline: returns that expiry if the row's record already has it, and
+    /// otherwise null.
     /// </summary>
+    /// <remarks>
+    /// Such a lease need not have been kept alive: the leader may just not have ended it yet. For example, the deadline
+    /// is 12:00:00, a write arrives 50 ms later, and the leader ends the lease after 100 ms. The write must keep the
+    /// deadline. Recording "never" would make a row that is merged by columns last forever.
+    /// </remarks>
     private static Expiry? FindOverdueExpiryInRecord(Overlay rows, long id, LeaseRecord lease, byte[] recordKey)
     {
         if (rows.Find(SystemTables.Versions, recordKey) is not { } stored)

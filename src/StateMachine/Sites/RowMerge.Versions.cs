@@ -25,6 +25,7 @@ internal readonly partial struct RowMerge
             return result;
         }
 
+        // The merge has left no version, but a record needs one.
         var versionsOfBoth = RowVersions.Of(result.Seen, [.. local.Versions.Versions, .. remote.Versions.Versions]);
         return ChooseWhenNoneIsLeft(versionsOfBoth, result.Seen, ref expiries);
     }
@@ -35,21 +36,21 @@ internal readonly partial struct RowMerge
     /// a1. Each side has seen the other's version and lacks it, so the merge removes both. Unless a keep-alive has
     /// saved one, the newest then becomes the tombstone. Restoring both instead could let a replaced value return.
     /// </remarks>
-    private RowVersions ChooseWhenNoneIsLeft(RowVersions all, VersionVector seen, ref Expiries expiries)
+    private RowVersions ChooseWhenNoneIsLeft(RowVersions versionsOfBoth, VersionVector seen, ref Expiries expiries)
     {
         if (!table.Rule.KeepsConcurrentVersions())
         {
             // Under this rule a row has one version, and expiry never drops it. So none of these has been removed by an
             // expiry. Return all, and let the rule choose.
-            return all;
+            return versionsOfBoth;
         }
 
-        if (expiries.FindKeptAlive(all) is { } kept)
+        if (expiries.FindKeptAlive(versionsOfBoth) is { } kept)
         {
             return RowVersions.Of(seen, [kept]);
         }
 
-        var newest = all.Newest!;
+        var newest = versionsOfBoth.Newest!;
         if (!newest.IsDelete && !expiries.Of(newest.Stamp).IsTimed)
         {
             // A tombstone without an expiry would look like a client's delete. This version has no deadline to list, so
@@ -113,9 +114,13 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>
-    /// Drops the lost versions of earlier merges that the other site's writer has since replaced. It also drops one
-    /// whose origin loses again now with a later write, because that write is stored with the complete row.
+    /// Removes from <c>$conflicts</c> the lost versions of earlier merges that are no longer worth keeping.
     /// </summary>
+    /// <remarks>
+    /// Example: B's write b1 has lost here to a1. Now b2 arrives, which B wrote before it knew of a1.
+    /// <c>DropReplaced</c> drops b1 in two cases. Either b2 has overwritten all of b1, so B has itself given b1 up. Or
+    /// b2 loses too (<c>losesAgain</c>), and is stored with B's complete row, which has what is left of b1.
+    /// </remarks>
     private void DropEarlierLosses(
         RowVersions local,
         SharedRecord remote,
@@ -151,7 +156,7 @@ internal readonly partial struct RowMerge
     {
         foreach (var (lost, winner) in losses)
         {
-            // Only a winner of another origin is recorded.
+            // A lost version lists its winners as a version vector. That stays empty if the winner has its own origin.
             var winners = VersionVector.Empty.With(winner).Without(lost.Origin);
             Losses.Store(side.Version with { Stamp = lost }, winners);
         }

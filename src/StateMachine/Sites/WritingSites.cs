@@ -90,22 +90,29 @@ internal sealed class WritingSites(IRowReader rows)
             !before.Expiries.Of(old.Stamp).IsNever && after.Versions.All(kept => kept.Stamp != old.Stamp)
         );
 
-    /// <summary>The origin for a change in which no version arrived or expired. The version vector shows it.</summary>
+    /// <summary>
+    /// The origin for a change in which no version arrived or expired. Either only the version vector has advanced, or
+    /// another site has dropped a version, as a duplicate or as a forgotten tombstone.
+    /// </summary>
+    /// <remarks>
+    /// Example: at site A, a row has the versions a1 and b1. A record from B removes b1, and adds nothing to the
+    /// vector. The change is reported as B's, the latest other site in the vector. If it were reported as A's, the
+    /// subscriptions at A would deliver a1 again, as a new write.
+    /// </remarks>
     private static ulong OriginWithoutNewVersion(RowVersions before, RowVersions after, SiteNames names)
     {
         var newWrites = NewWrites(before, after);
-        var hasLostVersion = after.Versions.Length < before.Versions.Length;
+        var hasFewerVersions = after.Versions.Length < before.Versions.Length;
 #if CHAOS
-        hasLostVersion &= !Mutant.Is(Mutant.NameOwnSiteForRemoval);
+        hasFewerVersions &= !Mutant.Is(Mutant.NameOwnSiteForRemoval);
 #endif
-        if (!hasLostVersion)
+        if (!hasFewerVersions)
         {
             return LatestOrigin(newWrites, after);
         }
 
-        // A local write always adds a version, so another site has caused this: it has dropped a duplicate, or
-        // forgotten a tombstone. Reporting this site would make its subscriptions deliver the row's remaining version
-        // as a new write.
+        // A local write always adds a version, so another site has caused this. Take the latest remote one of the new
+        // writes, or else of all writes in the vector.
         bool IsRemote(Stamp stamp) => !names.IsLocal(stamp.Origin);
         var candidates = newWrites.Any(IsRemote) ? newWrites : StampsIn(after.Seen);
         return LatestOrigin(candidates.Where(IsRemote), after);
@@ -118,11 +125,11 @@ internal sealed class WritingSites(IRowReader rows)
         if (HasExpiredAsMergedRow(record))
         {
             // A row from before the sharing has expired: report the site that had it, not the one that wrote the
-            // delete.
+            // delete. Such a row counts as one write of that site, with a special stamp (IsBeforeSharing).
             return StampsIn(after.Seen).FirstOrDefault(SharedRows.IsBeforeSharing, after.Newest!.Stamp).Origin;
         }
 
-        // Skip the version that was already here before the sharing.
+        // A version that this site had before the sharing was already here, so any other one has caused the change.
         var arrived = after.Versions.FirstOrDefault(version =>
             !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsLocal(version.Stamp.Origin)
         );

@@ -128,7 +128,10 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// </summary>
     private static bool CanBlockWrites(OwnSite self) => self.Format >= PageFormats.Second;
 
-    /// <summary>Two definitions may differ only if one is an undisputed, later edition of the other.</summary>
+    /// <summary>
+    /// Whether one site can adopt the other's definition without an operator. If they differ in more than sites and
+    /// homes, one must certainly be the later one, and the rows of the earlier must be readable under it.
+    /// </summary>
     private bool AreCompatible(DefinitionPair pair, Table localTable, bool isJoining)
     {
         // The shape is everything but the sites and the homes. Those don't affect how rows are read.
@@ -137,7 +140,7 @@ internal sealed class DefinitionChooser(LocalSite local)
             return true;
         }
 
-        // The shapes differ, so one of them must be the later one.
+        // The shapes differ, and the editions can't tell which is the later one.
         if (pair.HaveSameEdition || MayBeCountedIndependently(pair, isJoining))
         {
             return false;
@@ -149,15 +152,19 @@ internal sealed class DefinitionChooser(LocalSite local)
             return IsValidSuccessor(older: pair.Local, newer: pair.Remote, olderHasJoined: HasJoined(localTable));
         }
 
-        // The other site is known to take part in the table if this one has already copied it from there.
+        // The local edition is the newer. The other site counts as joined if this one has copied the table from there.
         var hasRemoteJoined = IsFollowed(localTable, pair.RemoteSite);
         return IsValidSuccessor(older: pair.Remote, newer: pair.Local, olderHasJoined: hasRemoteJoined);
     }
 
     /// <summary>
     /// Whether two owners may each have counted the editions on their own, so that the higher need not be the later.
-    /// That is so if the local table is only now joining, or the site with the lower edition acts as an owner too.
     /// </summary>
+    /// <remarks>
+    /// Example: A has the sites [A, B] in edition 2, and B has [B, A] in edition 3. The older side, A, takes itself for
+    /// the owner, so its edition 2 may be a change that B has never seen. A local table that is only now joining has
+    /// also counted on its own. With one owner, there is only one count.
+    /// </remarks>
     private static bool MayBeCountedIndependently(DefinitionPair pair, bool isJoining)
     {
         var olderClaimsOwnership = pair.IsRemoteNewer
@@ -169,9 +176,10 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
     private static bool IsValidSuccessor(TableDefinition older, TableDefinition newer, bool olderHasJoined)
     {
-        // A site that already takes part in the table may have missed several editions. The owner has validated each,
-        // but together they can be invalid as one change: dropping a column, and adding it again with another type. So
-        // the columns are left out of the check, unless only one of the two is free (declares no columns).
+        // A site that has joined the table may have missed several editions. Say edition 2 drops a column, and edition
+        // 3 adds it again with another type. The owner has validated each step, but going from 1 to 3 would look like
+        // an invalid change of type. So the columns are left out of the check, by giving both sides the same ones. They
+        // are still checked if only one of the definitions is free (declares no columns).
         var skipsColumns = olderHasJoined && older.IsFree == newer.IsFree;
         var before = skipsColumns ? older with { Columns = newer.Columns } : older;
 

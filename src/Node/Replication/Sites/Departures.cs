@@ -14,9 +14,14 @@ namespace RaftCluster.Node.Replication.Sites;
 /// edition, A was removed, and stops sharing the table. Otherwise A waits.
 /// <para>
 /// In this file, <c>self</c> is this site, and <c>site</c> is the local row about the other one. Its list <c>Copied</c>
-/// has an entry for each table that was copied from there, with the ids of the two sharings that the copy connected:
-/// <c>Here</c> is the local one, and <c>There</c> the other site's. Silencing an entry moves <c>Here</c> to
-/// <c>Silent</c>, so that the link no longer follows the table. A table's current sharing has the id <c>Base</c>.
+/// has an entry for each table that was copied from there. Say A shares <c>orders</c> under the id A1 (the sharing's
+/// <c>Base</c>), and B under B1. Then A's entry is:
+/// <code>
+///                              Here  There  Silent
+/// while A follows the table    A1    B1     0
+/// while B is silent about it   0     B1     A1
+/// </code>
+/// The entry is removed once the reason is known.
 /// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>

@@ -115,6 +115,8 @@ internal sealed class LineageTracker(LocalSite local)
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
 
+        // The merged lineage lists the sharings of both tables. If it adds a later sharing of a site that had already
+        // merged here, that site has left the table and returned.
         var merged = localLineage.MergedWith(remoteLineage);
         var isTableOwner = table.Local.Definition.Sites[0] == self;
         if (isTableOwner && localLineage.ShowsReturningSite(merged))
@@ -162,10 +164,13 @@ internal sealed class LineageTracker(LocalSite local)
     }
 
     /// <summary>
-    /// Whether the other site's table is new, and must first record that it joins the established local one. It does
-    /// that for one table only. If two unrelated tables each merged the new one on their own, their rows would mix
-    /// through it. Once it has joined, the two lineages show the same table, which ends the wait.
+    /// Whether the other site's table is new, and must first record that it joins the established local one.
     /// </summary>
+    /// <remarks>
+    /// Example: A and B have unrelated, established tables, and C shares a new one of that name with both. If A and B
+    /// each merged with it, their rows would mix through C. So both wait for C, which joins only one of them. That one
+    /// then has a sharing in common with C, which ends its wait.
+    /// </remarks>
     private static bool MustWaitForRemoteJoin(TableLineage localLineage, TableLineage remoteLineage, SiteRow site)
     {
         var isRemoteJoining = remoteLineage.IsNew && !localLineage.IsNew && !localLineage.IsSameTable(remoteLineage);
@@ -180,10 +185,13 @@ internal sealed class LineageTracker(LocalSite local)
     /// this site has copied; 0 for none.
     /// </summary>
     /// <remarks>
-    /// Example of leaving: this site ends its sharing A1 of a table that it had with B, and later shares a table of
-    /// that name as A2. The two stay apart until the owner of B's table adds this site again. While B still follows A1,
-    /// it has not even noticed the departure, so that can't have happened. This is why <c>HasLeft</c> is told which
-    /// sharing the other side has copied.
+    /// A site that has left a table stays out until the table's owner adds it again. Example: this site ends its
+    /// sharing A1 of a table that it had with B, and later shares a table of that name as A2. <c>HasLeft</c> is then
+    /// true until two signs show that it was added again:
+    /// <list type="bullet">
+    /// <item>The edition of B's definition has risen by two: once to remove this site, and once to add it.</item>
+    /// <item>B has noticed the departure: the sharing that it has copied (<c>copiedByOther</c>) is no longer A1.</item>
+    /// </list>
     /// </remarks>
     private static string? WhyKeptApart(
         AdvertisedTable advertised,

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <para>
 /// Changes that are too long for one log entry are staged: written to the store in chunks that have no effect yet. With
 /// chunks of 4 MiB, changes of 10 MiB take three entries. Two stage a chunk each, and the third has the last 2 MiB, and
-/// merges all of them atomically. The weight of the changes estimates the disk space that they need.
+/// merges all of them atomically. <see cref="StagedChunks"/> has the <c>Count</c> of chunks that are staged so far, and
+/// the <c>Weight</c> of the changes: the caller's estimate of the disk space that they need, or 0 without one.
 /// </para>
 /// <para>
 /// <c>ProposeAsync</c> commits a transaction and returns its revision. It throws if a condition fails, or if the disks
@@ -110,11 +111,16 @@ internal sealed partial record LocalSite
         while (changes.Length > StagedChunks.MaxChunkBytes)
         {
             // This transaction stores the next chunk, and gives the site's row a new revision.
-            var next = staged.StageNext(site, changes[..StagedChunks.MaxChunkBytes]);
+            var stageChunk = staged.StageNext(site, changes[..StagedChunks.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
-            var needed = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
-            _maxTriedWeight[site.Name] = needed;
-            site = site with { Revision = await ProposeAsync(next, EntryFormats.OfSharedTables, stop, needed) };
+
+            // Require as much free space as any earlier attempt has.
+            var requiredSpace = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
+            _maxTriedWeight[site.Name] = requiredSpace;
+            site = site with
+            {
+                Revision = await ProposeAsync(stageChunk, EntryFormats.OfSharedTables, stop, requiredSpace),
+            };
             changes = changes[StagedChunks.MaxChunkBytes..];
         }
 

@@ -61,6 +61,7 @@ public sealed partial class MergedEdit
         var earlier = EarlierOf(name);
         if (storedCollection is null && HasItems(earlier))
         {
+            // Store the earlier value's items as if one write, the seed, had added them, and this one had seen it.
             _seen = _seen.With(SeedOf(name));
             using var value = JsonIdentity.Parse(earlier);
             foreach (var (item, memberValue) in ItemIndex.ItemsOf(value.RootElement))
@@ -73,9 +74,13 @@ public sealed partial class MergedEdit
     }
 
     /// <summary>
-    /// When a deleted row is created again, this cancels its old sums and earlier values, so that they don't return
-    /// with a concurrent update that survives the delete.
+    /// When a deleted row is created again, this cancels its old sums and earlier values.
     /// </summary>
+    /// <remarks>
+    /// Example: A has added 5 to a sum. B deletes the row, and creates it again. Meanwhile C updates another column.
+    /// C's update survives the delete, and still has A's 5, which a merge would add to the new row. So B stores a part
+    /// of -5. The items of a set's or a map's earlier value could return in the same way.
+    /// </remarks>
     private void CancelRemovedValues()
     {
         foreach (var (name, form) in _forms)
@@ -99,10 +104,12 @@ public sealed partial class MergedEdit
         var oldSum = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
         if (hasEarlierValue)
         {
-            // A concurrent writer may store that value as the base, even if this row never did. So overwrite the base.
+            // A concurrent writer may store the earlier value as the base, even if this row has no base. Give the sum
+            // one, so that Cleared replaces it with a 0 that wins over that writer's.
             oldSum = oldSum.WithDefaultBase("0"u8);
         }
 
+        // Cleared negates the part of each writer in _seen, and sets the base to 0 if there is one.
         return oldSum.Cleared(_seen);
     }
 

@@ -38,10 +38,11 @@ public sealed partial class MergedEdit
     // The sets and maps that this write has opened. End moves them into the columns.
     private readonly Dictionary<string, ItemIndex> _editedCollections = new(StringComparer.Ordinal);
 
-    // The stamp that the caller gave.
+    // The stamp that the caller gave. It becomes the row's last stamp.
     private readonly Stamp _originalStamp;
 
-    // The stamp of the values that this write sets: the same time, and usually the same origin (see WriterIdOf).
+    // The stamp of the values that this write sets. It equals _originalStamp, except in one rare case after an expiry,
+    // where WriterIdOf replaces the origin.
     private readonly Stamp _writerStamp;
 
     // The writes that this one builds on, and itself.
@@ -56,8 +57,9 @@ public sealed partial class MergedEdit
         _row = row;
         _originalStamp = stamp;
         _forms = forms;
-        // A live row is built on what its live writes have seen. A deleted one is built on all that was seen, so that
-        // the new write replaces it.
+        // A write claims to have seen the writes that it is built on, and a merge takes whatever it lacks of them as
+        // removed. A live row's columns come only from its live writes, so it claims only what those have seen
+        // (SeenByWrites). A deleted row starts empty, and is meant to replace everything (Seen).
         var builtOn = row.Exists ? row.SeenByWrites : row.Seen;
         _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin, row.Seen, builtOn));
         _seen = builtOn.With(_writerStamp);
@@ -88,8 +90,9 @@ public sealed partial class MergedEdit
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
-        // A context helps only if the row exists and the context lists the values that the client has read (its cells).
-        // That of a large row has only a digest. Otherwise compare with the row.
+        // To find the client's changes, its values are compared with those that it has read, which the context lists
+        // (HasCells). The context of a large row has only a digest of them. It is then ignored, as it is for a missing
+        // row, and the values are compared with the current row.
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);

@@ -126,10 +126,10 @@ internal sealed partial class HintedRowDelivery
             return false;
         }
 
-        // While this node was away, an operator may have let the table continue without its disk (--accept-loss). Its
-        // rows must then never be sent, because clients may have deleted them since. The responses above may have
-        // brought that news. BlocksAny is true from then until the rows are moved to a file. If even that has happened
-        // by now, only the changed list of losses shows that this page is outdated.
+        // The responses may have reported a loss: while this node was away, an operator has let a table continue
+        // without its disk (--accept-loss). These rows must then not be sent, because clients may have deleted them
+        // since. BlocksAny shows a loss that this node has yet to handle. One that it has already handled, after the
+        // page was read, shows only as a change in the list of losses.
         if (services.Abandoned.BlocksAny || !lossesBefore.Equals(services.Gossip.State.Losses))
         {
             return false;
@@ -162,9 +162,10 @@ internal sealed partial class HintedRowDelivery
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
         // Record the removal before it happens. That stores two things for the partition:
-        // - A new origin (writer id). A stamp of the old one would claim to include the writes that are removed here.
-        // - The generation, as the last one in which this node had hinted rows. Such a row may be an old value of a
-        //   deleted one, so a sweep keeps the tombstones until no member has had any for a generation.
+        // - A new origin (writer id). A stamp claims to have seen all earlier writes of its origin, and this node is
+        //   about to forget those of the old one.
+        // - The current generation, say 7, as the last one in which this node had hinted rows. Tombstone sweeps ask for
+        //   it, because a hinted row that is still in flight could bring a deleted one back.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
         await replica
             .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])
@@ -173,13 +174,13 @@ internal sealed partial class HintedRowDelivery
         // Runs on the replica's writer, and returns the row's new record. An empty one (default) removes the row.
         ReadOnlyMemory<byte> RemoveIfSame(StoredReplicaRow delivered, ReadOnlyMemory<byte> stored)
         {
-            // The row stays for a later pass if it was written since, or has other owners now. It also stays if the
-            // generation has risen, say from 7 to 8: the record above says 7, although the row was still here in 8.
-            var isSame =
-                stored.Span.SequenceEqual(delivered.Record)
-                && services.ReplicasOf(partition).Version == setVersion
-                && services.Gossip.State.Generation == generation;
-            return isSame ? default : stored;
+            // A row that was written since, or has other owners now, stays until a later pass has delivered it again.
+            var isStillDelivered =
+                stored.Span.SequenceEqual(delivered.Record) && services.ReplicasOf(partition).Version == setVersion;
+
+            // It also stays if the generation has risen to 8 meanwhile, because the recorded 7 would then be wrong.
+            var mayRemove = isStillDelivered && services.Gossip.State.Generation == generation;
+            return mayRemove ? default : stored;
         }
     }
 }

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// For example, A, B and C own a partition, and D has stood in for C. While C is down, D sends the rows to A and B and
 /// keeps them: a partial delivery. Once C responds, D sends them to all three, and removes them.
+/// <para>
+/// Usually there are no hinted rows, and looking for them must be cheap. So a pass that finds none remembers its
+/// inputs: the state, such as owners and write counters, that must change before there can be any. The search is
+/// skipped while they are the same, at three levels: the whole pass, one table, and one partition.
+/// </para>
 /// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 {
@@ -24,14 +29,14 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     private readonly Dictionary<long, TableState> _tables = [];
 
     /// <summary>The inputs of the last pass, if it left no hinted rows; otherwise null.</summary>
-    private (JobInputs, long WriteCount)? _emptyWith;
+    private (JobInputs, long WriteCount)? _inputsWhenEmpty;
     private volatile int _remainingPartitions;
 
     /// <summary>How many partitions still had hinted rows after the last pass.</summary>
     public int RemainingPartitions => _remainingPartitions;
 
     /// <summary>Whether a pass may find hinted rows. It must not be read while one is running.</summary>
-    public bool IsDue => Inputs != _emptyWith;
+    public bool IsDue => Inputs != _inputsWhenEmpty;
 
     /// <summary>
     /// Everything that can give this node hinted rows: a change of the tables, layouts or members, or a write to any
@@ -40,10 +45,14 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().PlacedWriteCount);
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last generation (the counter of tombstone
-    /// sweeps) in which this replica had rows of a partition; see <see cref="GenerationOf"/>. A sweep keeps its
-    /// tombstones while such a row could bring a deleted one back. A member's removal waits so that none is lost.
+    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>, by which another node asks when this one last had rows of a
+    /// partition. The response is a generation (the counter of tombstone sweeps), or <see cref="long.MaxValue"/> if it
+    /// has some now.
     /// </summary>
+    /// <remarks>
+    /// A tombstone sweep asks, because a hinted row could bring a deleted one back. A member's removal asks too,
+    /// because it would lose such a row.
+    /// </remarks>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
             BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.LastRemovalGeneration(partition))
@@ -77,18 +86,19 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
             // Skip a table that had no hinted rows, and has neither other owners nor new writes since.
             var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCountOf(table.Created));
-            if (tableInputs != state.EmptyWith)
+            if (tableInputs != state.InputsWhenEmpty)
             {
                 var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop)
                     .ConfigureAwait(false);
-                state.EmptyWith = remainingInTable == 0 && !isBlocked ? tableInputs : null;
+                var isEmpty = remainingInTable == 0 && !isBlocked;
+                state.InputsWhenEmpty = isEmpty ? tableInputs : null;
                 remaining += remainingInTable;
-                areAllEmpty &= state.EmptyWith is not null;
+                areAllEmpty &= isEmpty;
             }
         }
 
         _remainingPartitions = remaining;
-        _emptyWith = areAllEmpty ? inputs : null;
+        _inputsWhenEmpty = areAllEmpty ? inputs : null;
         foreach (var gone in _tables.Keys.Where(services.Tables.IsGone).ToList())
         {
             _tables.Remove(gone);
@@ -124,7 +134,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
             if (!replica.HasRows(partition))
             {
-                state.EmptyAtWriteCount[partition] = writeCount;
+                state.WriteCountWhenEmpty[partition] = writeCount;
                 state.PartialDeliveries.Remove(partition);
                 continue;
             }
@@ -137,7 +147,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         return (remaining, IsBlocked: false);
     }
 
-    /// <summary>Sends a partition's hinted rows to the owners that respond, unless that would repeat itself.</summary>
+    /// <summary>Sends a partition's hinted rows to the owners that respond, unless they have them already.</summary>
     /// <returns>Whether all owners have the rows, and none is left on this node.</returns>
     private async Task<bool> DeliverIfDueAsync(
         LocalReplica replica,
@@ -182,7 +192,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     {
         var isOwner = replicaSet.LocalIndex >= 0;
         var isDropped = replicaSet.Nodes.IsEmpty;
-        var isStillEmpty = state.EmptyAtWriteCount.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
+        var isStillEmpty = state.WriteCountWhenEmpty.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
         return !isOwner && !isDropped && !isStillEmpty;
     }
 
@@ -218,13 +228,13 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     private sealed class TableState
     {
         /// <summary>The table's layout and write counter in the last pass, if that left no hinted rows.</summary>
-        public (TableLayout?, long WriteCount)? EmptyWith { get; set; }
+        public (TableLayout?, long WriteCount)? InputsWhenEmpty { get; set; }
 
         /// <summary>
         /// For each partition that was found empty, its write counter at that time. The replica raises that counter
         /// whenever it changes a row of the partition, so an empty one is not checked again until then.
         /// </summary>
-        public Dictionary<long, long> EmptyAtWriteCount { get; } = [];
+        public Dictionary<long, long> WriteCountWhenEmpty { get; } = [];
 
         /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
         public Dictionary<long, Delivery> PartialDeliveries { get; } = [];

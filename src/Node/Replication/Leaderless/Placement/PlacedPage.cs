@@ -32,7 +32,8 @@ internal sealed class PlacedPage(
     /// <summary>After this long, other owners are queried too.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(250);
 
-    // Indexed by partition number. The entries are null until the first RequestMissingResponses.
+    // For each partition, by its number: which of its owners were queried, and which have responded. Each is a bit
+    // mask over the owners' indexes. The entries are null until the first RequestMissingResponses.
     private readonly Progress[] _partitions = new Progress[Partitions.CountOf(table)];
     private readonly List<PendingRequest> _pending = [];
 
@@ -51,7 +52,7 @@ internal sealed class PlacedPage(
             var responded = partition.Responded;
             var quorum = requested.QuorumOf(replicaSet, isWrite: false);
             // A sloppy read accepts a single response, but not from a new owner that may still be fetching the rows.
-            // Both are bit masks, and Current has only the owners from before any move.
+            // Current is the mask of the owners without those new ones.
             var isMetSloppily = quorum.IsSloppy && (responded & replicaSet.Current) != 0;
             if (!quorum.IsReachedBy(responded) && !isMetSloppily)
             {
@@ -100,15 +101,17 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>
-    /// Whether the reserved memory holds the pages so far. <c>TryCover</c> takes the length of one page, and provides
-    /// for two of that length, enlarging the reservation if the budget allows. More than two nodes may respond here, so
-    /// it is given half of the total, or the largest page if that is more. Four pages of 1 MiB count as two of 2 MiB.
+    /// Whether the pages so far fit the reserved memory, which <c>TryCover</c> enlarges if the budget allows.
     /// </summary>
+    /// <remarks>
+    /// A reservation is made for a read with two pages, and is asked for the length of one. Here more nodes may
+    /// respond, so the total is split in two: four pages of 1 MiB are covered as two of 2 MiB.
+    /// </remarks>
     private bool FitsMemory(RecordReservation? reservation)
     {
-        var largest = Pages.Max(page => page.Bytes);
-        var all = Pages.Sum(page => page.Bytes);
-        return reservation?.TryCover(Math.Max(largest, all / 2)) != false;
+        var largestPage = Pages.Max(page => page.Bytes);
+        var halfOfTotal = Pages.Sum(page => page.Bytes) / 2;
+        return reservation is null || reservation.TryCover(Math.Max(largestPage, halfOfTotal));
     }
 
     /// <summary>

@@ -54,8 +54,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
         RejectRecordsFromBeforeLastPass();
 
-        // Pings spread that minimum, and return the time of the slowest clock; null if too few members respond. Who
-        // responds decides how much this pass may do:
+        // Pings spread the new minimum generation, and return the time of the slowest clock; null if too few members
+        // respond. Who responds decides how much this pass may do:
         // - All members: it sends and removes tombstones.
         // - Only a majority: it just turns this replica's expired rows into tombstones.
         // - Fewer: it only counts the tombstones.
@@ -147,8 +147,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     }
 
     /// <summary>
-    /// Raises the minimum generation (merging gossip states keeps the greater of each value). A record that was read
-    /// before the last pass ended may be older than the tombstones which this pass removes.
+    /// Raises the minimum generation to the one that the last pass started: 8 in the class's example. A record that was
+    /// read before then may be older than the tombstones which this pass removes. The gossip state holds the minimum,
+    /// and <c>Merge</c> only ever raises its values.
     /// </summary>
     private void RejectRecordsFromBeforeLastPass()
     {
@@ -215,16 +216,16 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             return 0;
         }
 
-        // Members that do not own the partition get no tombstones, so a hinted row on one of them could bring a deleted
-        // row back. They are asked only if some tombstone is due for removal.
+        // Step 1: if some tombstone is due for removal, ask the members that do not own the partition. They get no
+        // tombstones, so a hinted row (one kept for the owners) on any of them could bring a deleted row back.
         var mayRemove = true;
         if (dead.Exists(row => WasSentByLastPass(swept, row)))
         {
             mayRemove = await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
         }
 
-        // Each replica responds with "same", with an empty record if it lacks the row, or with its different record.
-        // Only which of the three matters, so the records are not kept. responses[r][at] is replica r's about dead[at].
+        // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record. Only which
+        // of the three matters, so the records are not kept. responses[r][i] is the response of replica r for dead[i].
         var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false).ConfigureAwait(false);
         if (responses is null)
@@ -232,10 +233,11 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             return null;
         }
 
+        // Step 3: decide which tombstones to remove, and which to send.
         var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, generation);
 
-        // A new write must be later than the removed tombstones, or it would lose on a replica that still has one. So
-        // first raise the floor, above which all new writes are stamped.
+        // Step 4: send those requests. First raise the floor, above which all new writes are stamped. A new write that
+        // is earlier than a removed tombstone would lose on a replica that still has it.
         services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
         return await SendToReplicasAsync(swept, requests, stop).ConfigureAwait(false) is null
             ? null
@@ -263,9 +265,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             var isRemovable = mayRemove && WasSentByLastPass(swept, row) && NoReplicaHasOtherRecord(responses, at);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } withoutColumns)
             {
-                // In a table that merges by columns, a tombstone still has the old columns (otherwise the result is
-                // null). Strip them now, and remove it in the next pass. The replicas remove it one after the other,
-                // and a row that is recreated on the first could otherwise get old columns from the last.
+                // In a table that merges by columns, a tombstone still has the row's old columns (WithoutColumns is
+                // null if it has none). Say replica A has removed it, B has not yet, and a client recreates the row on
+                // A: a merge with B could add the old columns. So strip them now, and remove it in the next pass.
                 requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, generation));
                 fingerprints.Add(swept.FingerprintOf(row with { Record = withoutColumns }));
             }

@@ -29,12 +29,14 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <param name="sentAt">When this node sent the write to the replicas.</param>
     public void Track(long table, long stampedAt, long sentAt)
     {
-        // A drop saves rows by their stamps, but a confirmation must be later than the sending.
+        // Say a write is stamped at 10:00, and its retry is sent at 10:02. SaveDropped selects rows by their stamps, so
+        // the period must start at 10:00. ConfirmTableExisted needs proof from after the sending, so it ends at 10:02.
         var write = new Period(Earliest: Math.Min(stampedAt, sentAt), Latest: sentAt);
         var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || write.Earliest < before.Earliest;
         var after = _periods.Value.AddOrUpdate(table, write, (_, period) => period.Including(write));
 
-        // The second condition holds if another thread stopped tracking the table between the two lines above.
+        // Only the start of the period is stored. It also changes if another thread has stopped tracking the table
+        // between the two lines above, so that this write has begun a new period.
         if (movesEarliest || after.Earliest != before.Earliest)
         {
             _isChanged = true;

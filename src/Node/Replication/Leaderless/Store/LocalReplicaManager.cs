@@ -133,6 +133,8 @@ internal sealed partial class LocalReplicaManager(
         // The folder names a former history if it was last written before a recovery or a restore of the cluster.
         var isOfFormerHistory =
             FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
+
+        // FolderGuard later decides which tables of such a folder remain, and needs to know this for it.
         HasRunUnderOlderVersion = isOfFormerHistory && WasServedByOlderRelease(replica);
         TablesAtStart = [.. replica.Tables.States.Keys];
         ImportRestored(replica);
@@ -140,8 +142,8 @@ internal sealed partial class LocalReplicaManager(
         // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The folder's tables count as served from now on. Those of a former history wait until FolderGuard has decided
-        // which of them remain. Listing them now would make WasServedByOlderRelease wrongly true at the next start.
+        // The folder's tables count as served from now on, unless FolderGuard has yet to decide which remain. Listing
+        // those would make the next start conclude that an older release has served them.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
 
         // Delete the temporary files of backups that a crash has interrupted.
@@ -150,12 +152,12 @@ internal sealed partial class LocalReplicaManager(
     }
 
     /// <summary>
-    /// Whether a release before 0.4.0 may have run this folder here, in the current history.
+    /// Whether a folder only seems to be of a former history, because a release before 0.4.0 has served it here since
+    /// the recovery. Those releases did not update the history's id in the folder.
     /// </summary>
     /// <remarks>
-    /// For example, a node of 0.3.0 keeps serving its folder after a recovery, and leaves the former history's id in
-    /// it. After an upgrade, that folder looks old although it is current. The list of served tables reveals this: it
-    /// has the folder's tables (<see cref="HasServed"/>), but not the current history, which later releases add to it.
+    /// The list of served tables reveals that. It has the folder's tables (<see cref="HasServed"/>), so this node has
+    /// served them. But it lacks the current history's id, which a later release would have added.
     /// </remarks>
     private bool WasServedByOlderRelease(LocalReplica replica) =>
         !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
