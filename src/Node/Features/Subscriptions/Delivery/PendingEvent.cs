@@ -54,7 +54,7 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// <summary>Whether a worker or a webhook request has it now.</summary>
     public bool IsClaimed => Claim != 0;
 
-    /// <summary>Whether no further attempt is scheduled, because its last one has failed.</summary>
+    /// <summary>Whether no attempt is scheduled, because the last one has failed or its history is expiring.</summary>
     public bool IsOutOfAttempts => Due == Never;
 
     /// <summary>
