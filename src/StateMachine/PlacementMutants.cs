@@ -48,6 +48,18 @@ public static class PlacementMutants
     /// <summary>A node continues to stamp with its id after it has removed hinted rows.</summary>
     public const string OriginOutlivesPartition = "origin-outlives-partition";
 
+    /// <summary>A voter that is being rebuilt counts for the majority that a change of the voters must leave.</summary>
+    public const string CountRebuiltVoter = "count-rebuilt-voter";
+
+    /// <summary>An old folder whose tables are all marked as incomplete passes for a new one.</summary>
+    public const string TrustOldFolder = "trust-old-folder";
+
+    /// <summary>After a recovery, a folder keeps the tables that the recovered cluster has lost.</summary>
+    public const string KeepLostTables = "keep-lost-tables";
+
+    /// <summary>A member counts as dead whenever the leader has not just heard from it.</summary>
+    public const string DeadAtOnce = "dead-at-once";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -64,6 +76,10 @@ public static class PlacementMutants
         DropUndelivered,
         SweepIgnoresHintedRows,
         OriginOutlivesPartition,
+        CountRebuiltVoter,
+        TrustOldFolder,
+        KeepLostTables,
+        DeadAtOnce,
     ];
 }
 #endif

@@ -348,6 +348,14 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     {
         var voters = next.Voters.Select(voter => voter.Id).ToArray();
         var healthy = voters.Count(id => IsHealthy(view, id));
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.CountRebuiltVoter))
+        {
+            healthy += voters.Count(id =>
+                Responds(view, id) && view.HealthOf(id) is { IsRecovering: true, Match: > 0 }
+            );
+        }
+#endif
         if (voters.Length == 0)
         {
             return Reject(

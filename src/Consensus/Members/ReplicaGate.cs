@@ -174,6 +174,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// </summary>
     private async ValueTask<bool> IsDeadAsync(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DeadAtOnce))
+        {
+            return !rules.Responds(view, change.Id);
+        }
+#endif
         if (change is MemberChange.Remove { IsDead: true })
         {
             // The operator has declared it dead, which holds unless it responds.

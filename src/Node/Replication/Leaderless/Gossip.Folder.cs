@@ -71,6 +71,15 @@ internal sealed partial class Gossip
     /// </remarks>
     public bool HasMissedDeletes(GossipState received)
     {
+#if CHAOS
+        if (
+            StateMachine.Mutant.Is(StateMachine.PlacementMutants.TrustOldFolder)
+            && local.Open().Tables.States.Values.All(state => state == Completeness.Incomplete)
+        )
+        {
+            return false;
+        }
+#endif
         var generation = State.Generation;
         if (received.MinGeneration <= generation)
         {

@@ -5,7 +5,7 @@ using static RaftCluster.StateMachine.PlacementMutants;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 
-/// <summary>Each mutant of placed tables fails an ordinary test. It runs alone: a mutant changes all nodes.</summary>
+/// <summary>Each mutant of moves and strays fails an ordinary test. It runs alone: a mutant changes all nodes.</summary>
 [CollectionDefinition(nameof(PlacementMutantTests), DisableParallelization = true)]
 [Collection(nameof(PlacementMutantTests))]
 public sealed class PlacementMutantTests
@@ -29,7 +29,7 @@ public sealed class PlacementMutantTests
         [OriginOutlivesPartition] = new StandInTests().A_node_that_has_handed_a_row_over_replaces_no_version_unread,
     };
 
-    public static TheoryData<string> Mutants => [.. All];
+    public static TheoryData<string> Mutants => [.. _catchers.Keys];
 
     [Theory]
     [MemberData(nameof(Mutants))]

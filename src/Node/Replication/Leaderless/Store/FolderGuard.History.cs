@@ -78,6 +78,9 @@ internal sealed partial class FolderGuard
             return false;
         }
 
+#if CHAOS
+        fork = StateMachine.Mutant.Is(StateMachine.PlacementMutants.KeepLostTables) ? SharesAll : fork;
+#endif
         var replica = local.Open();
 
         // With an empty log, a node does not know its history's id yet, so its own folder may only have seemed foreign.
