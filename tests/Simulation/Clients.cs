@@ -11,19 +11,22 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
     /// <summary>Half of the requests meet in so many rows. The other rows rest long enough to be swept.</summary>
     private const int HotRows = 2;
 
-    private readonly double _maxPauseMs = world.Pick<double>([500, 2000]);
+    private readonly double _maxPauseMs = world.Pick<double>([150, 400]);
+
+    /// <summary>The share of writes to a table with versions that read nothing first.</summary>
+    private readonly double _blindShare = world.Pick<double>([0.1, 0.5]);
     private int _values;
 
     /// <summary>How many writes were acknowledged.</summary>
     public int Written { get; private set; }
 
-    /// <summary>Sends one request after the other, for ever.</summary>
+    /// <summary>Sends requests for ever. It waits for none, or each fault would soon stop the load.</summary>
     public async Task RunAsync()
     {
         while (true)
         {
-            await world.DelayAsync(5, _maxPauseMs);
-            await cluster.RequestAsync(SendOneAsync);
+            await world.DelayAsync(1, _maxPauseMs);
+            world.Start(() => cluster.RequestAsync(SendOneAsync));
         }
     }
 
@@ -63,7 +66,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
         row.Add(write);
         var outcome = await process.ServeAsync(token =>
-            process.Node.Rows.WriteAsync(known, KeyOf(row), wanted, table.Options, token).AsTask()
+            process.Node.Rows.WriteAsync(known, row.KeyBytes, wanted, table.Options, token).AsTask()
         );
         if (outcome is RowOutcome.Written or RowOutcome.Removed or RowOutcome.Absent)
         {
@@ -79,8 +82,6 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         Record(row, process, write.Start, $"{request}: {outcome?.GetType().Name ?? "no response"}");
         cluster.Quorums.Check(table, row);
     }
-
-    private static byte[] KeyOf(RowHistory row) => Encoding.UTF8.GetBytes(row.Key);
 
     private static string ValueOf(RowView row) => Encoding.UTF8.GetString(row.Value.Span);
 
@@ -107,7 +108,9 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         else
         {
             // A delete without a context removes a version that its client may not know, so none is sent.
-            var read = kind < 55 ? null : await ReadAsync(table, row, isAudit: false) as RowOutcome.Found;
+            var read = world.Chance(_blindShare)
+                ? null
+                : await ReadAsync(table, row, isAudit: false) as RowOutcome.Found;
             await WriteAsync(table, row, kind < 80 || read is null ? $"{++_values}" : null, read);
         }
     }
@@ -123,7 +126,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         var (start, wasCovered) = (world.Now, IsCovered(table));
         var options = isAudit ? default : table.Options;
         var outcome = await process.ServeAsync(token =>
-            process.Node.Rows.ReadAsync(known, KeyOf(row), options, token).AsTask()
+            process.Node.Rows.ReadAsync(known, row.KeyBytes, options, token).AsTask()
         );
         if (outcome is not (RowOutcome.Found or RowOutcome.Absent))
         {
@@ -158,7 +161,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         {
             string[] shown =
             [
-                .. page!.Rows.Where(one => one.Key.SequenceEqual(KeyOf(row))).Select(one => ValueOf(one.Row)),
+                .. page!.Rows.Where(one => one.Key.SequenceEqual(row.KeyBytes)).Select(one => ValueOf(one.Row)),
             ];
             Record(row, process, start, $"lists [{string.Join(' ', shown)}]");
             Judge(table, row, "list", row.Judge(shown, start, wasCovered && IsCovered(table)));
@@ -167,7 +170,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
     /// <summary>A voter that has not heard of its demotion is a known issue of r=1.</summary>
     private bool IsCovered(SimulatedTable table) =>
-        table.Promise == Promise.Majority
+        table.Promise is Promise.Majority or Promise.ReadAll
         || (table.Promise == Promise.WriteAll && (table.Copies > 0 || !cluster.Log.HasUnawareLearner));
 
     private (NodeProcess Process, Table Table)? PickNode(SimulatedTable table) =>

@@ -7,16 +7,54 @@ namespace RaftCluster.Tests.Simulation;
 /// </summary>
 internal sealed class Faults(SimulatedCluster cluster, World world, Clients clients, Operators operators)
 {
+    /// <summary>False while the cluster settles or a disk is replaced, when no other fault may come.</summary>
+    private bool _mayInject;
+
+    private delegate void BriefFault(SimulatedNode node, TimeSpan time);
+
     /// <summary>Injects faults for some time. The time in which the cluster settles does not count.</summary>
-    /// <param name="time">The time.</param>
-    /// <param name="letsMovesGoOn">Whether to prefer faults that hold no move up.</param>
-    public async Task RunAsync(TimeSpan time, bool letsMovesGoOn)
+    public async Task RunAsync(TimeSpan time, Focus focus)
     {
-        Action<SimulatedNode, TimeSpan>[] all =
+        var (brief, lasting) = (DrawBriefFaults(focus), DrawDiskFaults(focus));
+        var secondsPerDiskFault = focus is Focus.Members or Focus.Repairs ? 12 : 20;
+
+        // A fault must last for several sweeps to meet them, and others must not hold them up meanwhile.
+        var (minMs, maxMs) = focus == Focus.Repairs ? (4000, 20_000) : (200, 12_000);
+        var maxPauseMs = focus == Focus.Repairs ? 10_000 : world.Pick<double>([2000, 8000]);
+        if (focus == Focus.Moves || (focus != Focus.Repairs && world.Chance(0.3)))
+        {
+            BriefFault[] aimed = [Lag, .. SomeOf<BriefFault>([Isolate, CutPair, Stall, Kill, Pause, Elect], 0.5)];
+            cluster.Moves.OnStep = nodes => world.Start(() => AimAsync(world.Pick(aimed), world.Pick(nodes)));
+        }
+
+        while (time > TimeSpan.Zero)
+        {
+            var pause = world.Between(minMs, maxPauseMs);
+            time -= pause;
+            cluster.IsQuiet = false;
+            _mayInject = true;
+            await world.DelayAsync(pause);
+            _mayInject = false;
+            var node = world.Pick(cluster.Members);
+            if (lasting.Length > 0 && world.Chance(pause.TotalSeconds / secondsPerDiskFault))
+            {
+                await world.Pick(lasting)(node);
+            }
+            else if (brief.Length > 0)
+            {
+                Inject(world.Pick(brief), node, world.Between(minMs, maxMs));
+            }
+        }
+    }
+
+    private BriefFault[] DrawBriefFaults(Focus focus)
+    {
+        BriefFault[] all =
         [
             Isolate,
             Split,
             CutOneWay,
+            Block,
             Delay,
             Kill,
             KillAll,
@@ -28,29 +66,48 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
             Elect,
             Elect,
         ];
-        var brief = Array.FindAll(all, _ => world.Chance(letsMovesGoOn ? 0.15 : 0.5));
-        brief = letsMovesGoOn ? [.. brief, Lag, Lag, CutPair, CutPair, Stall] : brief;
-        Func<SimulatedNode, Task>[] ofDisks = [LoseDiskAsync, LoseDiskAsync, SetBackAsync, SetBackAsync, RecoverAsync];
-        var lasting = Array.FindAll(ofDisks, _ => cluster.MinCopies > 1 && world.Chance(0.5));
-        var maxPauseMs = world.Pick<double>([2000, 8000]);
-        while (time > TimeSpan.Zero)
+
+        // Most faults hold up moves, sweeps and changes of the members. These let them go on.
+        return focus switch
         {
-            var pause = world.Between(200, maxPauseMs);
-            time -= pause;
-            cluster.IsQuiet = false;
-            await world.DelayAsync(pause);
-            var node = world.Pick(cluster.Members);
-            if (lasting.Length > 0 && world.Chance(pause.TotalSeconds / 20))
-            {
-                await world.Pick(lasting)(node);
-            }
-            else if (brief.Length > 0)
-            {
-                var (fault, lasts) = (world.Pick(brief), world.Between(200, 12_000));
-                world.Note($"{fault.Method.Name} at {node} until {World.Show(world.Now + lasts)}");
-                fault(node, lasts);
-            }
+            Focus.Moves => [.. SomeOf(all, 0.1), Lag, CutPair, CutPair, Block, Stall],
+            Focus.Members => [.. SomeOf(all, 0.2), Elect, Elect],
+            Focus.Repairs => [.. SomeOf<BriefFault>([Isolate, FillDisk, CutPair], 0.3), Block, Block],
+            _ => SomeOf(all, 0.5),
+        };
+    }
+
+    private Func<SimulatedNode, Task>[] DrawDiskFaults(Focus focus)
+    {
+        Func<SimulatedNode, Task>[] all = [LoseDiskAsync, LoseDiskAsync, SetBackAsync, SetBackAsync, RecoverAsync];
+        return focus switch
+        {
+            _ when cluster.MinCopies == 1 => [],
+            Focus.Moves => SomeOf(all, 0.2),
+            Focus.Members => [.. SomeOf(all, 0.5), LoseDiskAsync],
+
+            // A lost disk excuses the loss of a sloppy write, so half of these runs have none.
+            Focus.Repairs => world.Chance(0.5) ? [] : [LoseDiskAsync, SetBackAsync, SetBackAsync, SetBackAsync],
+            _ => SomeOf(all, 0.5),
+        };
+    }
+
+    private T[] SomeOf<T>(T[] all, double share) => Array.FindAll(all, _ => world.Chance(share));
+
+    /// <summary>Hits a node of a move at about the moment at which it hears of a step.</summary>
+    private async Task AimAsync(BriefFault fault, SimulatedNode node)
+    {
+        await world.DelayAsync(0.1, 200);
+        if (_mayInject && cluster.Members.Contains(node) && world.Chance(0.5))
+        {
+            Inject(fault, node, world.Between(300, 4000));
         }
+    }
+
+    private void Inject(BriefFault fault, SimulatedNode node, TimeSpan time)
+    {
+        world.Note($"{fault.Method.Name} at {node} until {World.Show(world.Now + time)}");
+        fault(node, time);
     }
 
     private void Isolate(SimulatedNode node, TimeSpan time) => Separate([node], time);
@@ -95,6 +152,9 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
         }
     }
 
+    /// <summary>The node can deliver nothing, but it responds, so that moves and sweeps go on.</summary>
+    private void Block(SimulatedNode node, TimeSpan time) => cluster.Network.Block(node, time);
+
     private void Delay(SimulatedNode node, TimeSpan time)
     {
         var maxMs = world.Pick<double>([200, 3000, 40_000]);
@@ -138,9 +198,13 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
     /// <summary>Empties the data folder, or only that of the replicas if the log can't spare the node.</summary>
     private async Task LoseDiskAsync(SimulatedNode node)
     {
-        if (!cluster.TryLoseDisk($"{node} loses its disk"))
+        if (cluster.LacksDisk)
         {
             await SettleAsync();
+        }
+
+        if (!cluster.Members.Contains(node) || !cluster.TryLoseDisk($"{node} loses its disk"))
+        {
             return;
         }
 
@@ -151,7 +215,7 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
             world.Note($"{node} loses its log too");
             node.Empty(keepsCopy: false);
             node.Learn(cluster.Log.Committed);
-            node.RecoversAt = world.Now + world.Between(2000, 30_000);
+            node.RecoversAt = world.Now + world.Between(5000, 30_000);
         }
         else if (Directory.Exists(node.CopyFolder))
         {

@@ -91,7 +91,12 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
 
         await Task.Delay(world.Between(1, 50), process.Time);
         var outcome = process == Leader && HasQuorum(process.Host) ? Commit(process.Host, transaction) : null;
-        cluster.Quorums.CheckAll();
+        if (outcome is not null)
+        {
+            cluster.Moves.NoteCommit(process);
+            cluster.Quorums.CheckAll();
+        }
+
         var isLost = outcome is null || world.Chance(0.05);
         await Task.Delay(isLost ? world.Between(100, 2000) : world.Between(1, 10), process.Time);
         return isLost ? new Proposal.Unknown("no response") : new Proposal.Done(outcome!, Length, Term: 1);
@@ -170,6 +175,8 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
             {
                 return false;
             }
+
+            cluster[change.Id].Process?.Kill();
         }
 
         Commit(next);

@@ -7,10 +7,14 @@ namespace RaftCluster.Tests.Simulation;
 internal sealed class Network(World world)
 {
     private readonly Dictionary<(object From, object To), TimeSpan> _cutUntil = [];
+    private readonly Dictionary<object, TimeSpan> _blockedUntil = [];
     private readonly Dictionary<(object From, object To), (TimeSpan Until, double MaxMs)> _slow = [];
     private readonly double _usualMaxMs = world.Pick<double>([1, 5, 30]);
 
     public void Cut(object from, object to, TimeSpan time) => _cutUntil[(from, to)] = world.Now + time;
+
+    /// <summary>Drops the connections that a replica opens, as a firewall does. Calls to it still work.</summary>
+    public void Block(SimulatedNode from, TimeSpan time) => _blockedUntil[from] = world.Now + time;
 
     /// <summary>Delays frames, also beyond the time for which their sender waits.</summary>
     public void Slow(object from, object to, TimeSpan time, double maxMs) =>
@@ -19,6 +23,7 @@ internal sealed class Network(World world)
     public void Heal()
     {
         _cutUntil.Clear();
+        _blockedUntil.Clear();
         _slow.Clear();
     }
 
@@ -46,7 +51,7 @@ internal sealed class Network(World world)
         var response = new TaskCompletionSource<byte[]?>();
         var target = to.Process;
         from.Time.After(limit, () => response.TrySetResult(null));
-        if (from.Time.HasEnded || IsCut(from.Host, to))
+        if (from.Time.HasEnded || IsCut(from.Host, to) || _blockedUntil.GetValueOrDefault(from.Host) > world.Now)
         {
             return response.Task;
         }

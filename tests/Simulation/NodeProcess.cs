@@ -92,9 +92,21 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
     /// <returns>Null when the node closes the connection instead.</returns>
     public async Task<byte[]?> AnswerAsync(PeerChannel channel, byte[] body)
     {
+        if (Gate.Handler is not { } handler)
+        {
+            return null;
+        }
+
         try
         {
-            return Gate.Handler is { } duties ? await duties.RespondAsync(channel, body, CancellationToken.None) : null;
+            var arrivedAt = _world.Now;
+            var frame = await handler.RespondAsync(channel, body, CancellationToken.None);
+            if (_world.Now > arrivedAt && !Time.HasEnded && !IsStopping)
+            {
+                _cluster.Moves.CheckResponse(this, body, frame);
+            }
+
+            return frame;
         }
         catch (Exception closed) when (closed is InvalidDataException or ObjectDisposedException)
         {

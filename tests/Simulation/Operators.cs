@@ -6,17 +6,28 @@ namespace RaftCluster.Tests.Simulation;
 /// <summary>Changes the members, their weights and the tables' <c>n</c>, whatever faults there are.</summary>
 internal sealed class Operators(SimulatedCluster cluster, World world)
 {
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(15);
-
     /// <summary>Makes one change after the other, for ever.</summary>
-    public Task RunAsync() =>
-        RunAsync(
-            [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync],
-            maxPauseMs: world.Pick<double>([3000, 20_000])
-        );
+    public Task RunAsync(Focus focus) =>
+        focus switch
+        {
+            Focus.Moves => RunAsync([WeighAsync, WeighAsync, SetCopiesAsync], maxPauseMs: 2000),
+            Focus.Members => RunAsync([JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync], maxPauseMs: 1500),
+            Focus.Repairs => RunAsync([WeighAsync, PauseMovesAsync], maxPauseMs: 20_000),
+            _ => RunAsync(
+                [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync, PauseMovesAsync],
+                maxPauseMs: world.Pick<double>([3000, 20_000])
+            ),
+        };
 
-    /// <summary>The same with changes that move partitions at once, so that many faults meet a move.</summary>
-    public Task MoveOftenAsync() => RunAsync([WeighAsync, WeighAsync, WeighAsync, SetCopiesAsync], maxPauseMs: 2000);
+    /// <summary>Adds a new machine as a learner, if there is room for one.</summary>
+    public async Task JoinAsync()
+    {
+        if (cluster.Members.Count < SimulatedCluster.MaxMembers && cluster.Log.ReadyLeader is not null)
+        {
+            var node = cluster.AddMachine();
+            await RepeatAsync($"add {node}", () => AddAsync(node));
+        }
+    }
 
     /// <summary>Asks once to add a node with an empty log, and has it start if that is done.</summary>
     public async Task<bool> AddAsync(SimulatedNode node)
@@ -41,19 +52,12 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
         }
     }
 
-    private async Task JoinAsync()
-    {
-        if (cluster.Members.Count < SimulatedCluster.MaxMembers && cluster.Log.ReadyLeader is not null)
-        {
-            var node = cluster.AddMachine();
-            await RepeatAsync($"add {node}", () => AddAsync(node));
-        }
-    }
-
     private Task ChangeVoteAsync()
     {
-        var node = world.Pick(cluster.Members);
-        var role = cluster.Log.Voters.Contains(node) ? MemberRole.Learner : MemberRole.Voter;
+        // Most changes lead to few voters, where the loss of one matters most.
+        var voters = cluster.Log.Voters.ToList();
+        var node = world.Pick(voters.Count > 2 && world.Chance(0.5) ? voters : cluster.Members);
+        var role = voters.Contains(node) ? MemberRole.Learner : MemberRole.Voter;
         var change = new MemberChange.Alter(node.Name) { Role = role };
         return role == MemberRole.Voter || LeavesTwoVoters(node)
             ? RepeatAsync($"make {node} a {role}", () => cluster.Log.ChangeAsync(change))
@@ -83,6 +87,17 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
         }
     }
 
+    /// <summary>Pauses the moves, or resumes them. Meanwhile a layout may name a lost disk for long.</summary>
+    private async Task PauseMovesAsync()
+    {
+        if (cluster.Log.ReadyLeader is { } leader && leader.Node.Tables.Placed.Count > 0)
+        {
+            var isPaused = !leader.Node.Placement.Settings.IsPaused;
+            world.Note($"an operator {(isPaused ? "pauses" : "resumes")} the moves");
+            await leader.ServeAsync(token => leader.Node.Placement.PauseAsync(isPaused, token));
+        }
+    }
+
     private Task SetCopiesAsync()
     {
         if (world.Pick(cluster.Tables) is { Copies: > 0 } table && cluster.Log.ReadyLeader is { } leader)
@@ -108,7 +123,7 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private async Task RepeatAsync(string what, Func<Task<bool>> attempt)
     {
         world.Note($"an operator asks to {what}");
-        var deadline = world.Now + _timeout;
+        var deadline = world.Now + world.Between(1000, 20_000);
         while (!await attempt() && world.Now < deadline && !cluster.IsQuiet)
         {
             await world.DelayAsync(20, 300);

@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace RaftCluster.Tests.Simulation;
 
 /// <summary>A put or a delete, as its client saw it.</summary>
@@ -42,11 +44,15 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
 
     public string Key => key;
 
+    public byte[] KeyBytes { get; } = Encoding.UTF8.GetBytes(key);
+
     /// <summary>The requests in words, for the report of a failure.</summary>
     public List<string> Lines { get; } = [];
 
-    /// <summary>Only clocks order sloppy writes.</summary>
-    private TimeSpan Margin => promise == Promise.Sloppy ? skew + TimeSpan.FromMilliseconds(1) : TimeSpan.Zero;
+    private bool WritesToOneDisk => promise is Promise.ReadAll or Promise.Sloppy;
+
+    /// <summary>Only clocks order writes with w=1.</summary>
+    private TimeSpan Margin => WritesToOneDisk ? skew + TimeSpan.FromMilliseconds(1) : TimeSpan.Zero;
 
     public void Add(RowWrite write) => _writes.Add(write);
 
@@ -54,7 +60,7 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
 
     public void NoteLostDisk()
     {
-        if (promise == Promise.Sloppy)
+        if (WritesToOneDisk)
         {
             _writes[_spread..].ForEach(write => write.MayBeLost = true);
         }

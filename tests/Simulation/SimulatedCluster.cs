@@ -19,13 +19,14 @@ internal sealed class SimulatedCluster : IDisposable
     private readonly List<SimulatedNode> _nodes = [];
     private int _requests;
 
-    public SimulatedCluster(World world)
+    public SimulatedCluster(World world, TimeSpan compareEvery)
     {
         World = world;
         Network = new Network(world);
         Log = new ModelLog(this, world);
         Quorums = new ReadQuorums(this, world);
-        CompareEvery = world.Between(2000, 15_000);
+        Moves = new Moves(this, world);
+        CompareEvery = compareEvery;
         MaxSkew = world.Chance(0.5) ? TimeSpan.Zero : world.Between(10, 5000);
     }
 
@@ -36,6 +37,8 @@ internal sealed class SimulatedCluster : IDisposable
     public ModelLog Log { get; }
 
     public ReadQuorums Quorums { get; }
+
+    public Moves Moves { get; }
 
     public TimeSpan CompareEvery { get; }
 

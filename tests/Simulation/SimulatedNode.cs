@@ -34,6 +34,10 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
     /// <summary>Null while it is down.</summary>
     public NodeProcess? Process { get; set; }
 
+    /// <summary>The replica of its process; null while it is down, or has not opened one.</summary>
+    public LocalReplica? RunningReplica =>
+        Process is { Time.HasEnded: false, IsStopping: false } process ? process.Node.Local.Current : null;
+
     /// <summary>Its process starts again at this time, if it has ended.</summary>
     public TimeSpan DownUntil { get; set; }
 

@@ -13,6 +13,9 @@ internal enum Promise
     /// <summary>w=all and r=1: a read shows the last acknowledged write, or a later one.</summary>
     WriteAll,
 
+    /// <summary>w=1 and r=all: a read shows the latest acknowledged write, unless that went with a lost disk.</summary>
+    ReadAll,
+
     /// <summary>w=1 and sloppy: only equal replicas must show a write, and it may go with a lost disk.</summary>
     Sloppy,
 }
@@ -45,6 +48,7 @@ internal sealed class SimulatedTable(string name, Promise promise, bool keepsVer
         {
             Promise.Majority => default,
             Promise.WriteAll => new RowOptions(W: RowOptions.All, R: 1),
+            Promise.ReadAll => new RowOptions(W: 1, R: RowOptions.All),
             _ => new RowOptions(W: 1, R: 1, Sloppy: true),
         };
 

@@ -5,7 +5,7 @@ using static RaftCluster.StateMachine.PlacementMutants;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 
-/// <summary>Each mutant of moves and strays fails an ordinary test. It runs alone: a mutant changes all nodes.</summary>
+/// <summary>Each of these mutants fails an ordinary test. It runs alone: a mutant changes all nodes.</summary>
 [CollectionDefinition(nameof(PlacementMutantTests), DisableParallelization = true)]
 [Collection(nameof(PlacementMutantTests))]
 public sealed class PlacementMutantTests
