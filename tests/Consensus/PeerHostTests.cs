@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -14,7 +14,7 @@ public sealed class PeerHostTests : IDisposable
     private static readonly IPAddress _first = IPAddress.Parse("127.0.0.1");
     private static readonly IPAddress _second = IPAddress.Parse("127.0.0.2");
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly Dictionary<IPAddress, TcpListener> _listening = [];
     private readonly int _port = FreePorts.Find(1)[0];
     private Func<Task<IPAddress[]>> _answer = () => throw new SocketException((int)SocketError.HostNotFound);

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Tests.Consensus;
@@ -12,7 +13,7 @@ public sealed class TokenBucketTests
         bool GoesAtOnce(int bytes) => rate.TakeAsync(bytes, TestContext.Current.CancellationToken).IsCompleted;
 
         Assert.Equal([true, false, false], new[] { GoesAtOnce(500), GoesAtOnce(250), GoesAtOnce(2000) });
-        time.Seconds = 3600;
+        time.Advance(TimeSpan.FromHours(1));
         Assert.Equal([true, false], new[] { GoesAtOnce(500), GoesAtOnce(125) });
 
         Assert.Equal([250d, 2250d, 125d], time.Waits);
@@ -25,7 +26,7 @@ public sealed class TokenBucketTests
         var bucket = new TokenBucket(rate: 1, TimeSpan.FromSeconds(10), capacity: 2, time);
 
         Assert.Equal([true, true, false], new[] { bucket.TryTake(1), bucket.TryTake(1), bucket.TryTake(1) });
-        time.Seconds = 10;
+        time.Advance(TimeSpan.FromSeconds(10));
         Assert.Equal([false, true, false], new[] { bucket.TryTake(2), bucket.TryTake(1), bucket.TryTake(1) });
     }
 
@@ -36,9 +37,9 @@ public sealed class TokenBucketTests
         var bucket = TokenBucket.PerSecond(rate: 10, capacity: 10, time);
 
         Assert.Equal(TimeSpan.FromSeconds(4), bucket.Charge(50));
-        time.Seconds = 4;
+        time.Advance(TimeSpan.FromSeconds(4));
         Assert.False(bucket.TryTake(1));
-        time.Seconds = 5;
+        time.Advance(TimeSpan.FromSeconds(1));
         Assert.True(bucket.TryTake(10));
     }
 
@@ -54,13 +55,9 @@ public sealed class TokenBucketTests
     }
 
     /// <summary>Notes the milliseconds that are waited for, and never ends a wait.</summary>
-    private sealed class NotingTime : TimeProvider
+    private sealed class NotingTime : FakeTimeProvider
     {
-        public long Seconds { get; set; }
-
         public List<double> Waits { get; } = [];
-
-        public override long GetTimestamp() => Seconds * TimestampFrequency;
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {

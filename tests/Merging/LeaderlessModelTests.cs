@@ -1,5 +1,6 @@
 using System.Text;
 using CsCheck;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Replicas;
@@ -14,18 +15,11 @@ public sealed class LeaderlessModelTests
     public void Copies_show_what_the_model_says() =>
         Gen.Int.Seeded().Sample(static seed => new MergeScript(new Copies(), seed).Run(steps: 40), iter: 300);
 
-    private sealed class SteppedTime : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; } = DateTimeOffset.UnixEpoch.AddYears(50);
-
-        public override DateTimeOffset GetUtcNow() => Now;
-    }
-
     /// <summary>The records of three copies, which write with <c>w=1</c>.</summary>
     private sealed class Copies : IElementPlaces
     {
         private readonly ReadOnlyMemory<byte>[] _records = new ReadOnlyMemory<byte>[MergeScript.Places];
-        private readonly SteppedTime _time = new();
+        private readonly FakeTimeProvider _time = new(DateTimeOffset.UnixEpoch.AddYears(50));
         private readonly ReplicaClock _clock;
         private TableDefinition _table = TableDefinition.Free;
 
@@ -76,7 +70,7 @@ public sealed class LeaderlessModelTests
             _records[to] = merged;
         }
 
-        public void Pass(long milliseconds) => _time.Now += TimeSpan.FromMilliseconds(milliseconds);
+        public void Pass(long milliseconds) => _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
 
         private void Step(int place, StepKind kind, string column, string json) =>
             Write(place, new RequestedWrite { Steps = [new RowStep(kind, column, Encoding.UTF8.GetBytes(json))] });

@@ -1,5 +1,5 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Consensus.Elections;
 
@@ -11,9 +11,7 @@ public sealed class RollCallTests
     public async Task Nodes_that_start_together_wait_for_no_election_timeout()
     {
         await using var cluster = TestCluster.Make(3);
-        var time = new ManualTime();
-        time.Advance(TimeSpan.FromSeconds(1));
-        cluster.Time = time;
+        cluster.Time = new FakeTimeProvider();
         foreach (var member in cluster.Members.Reverse())
         {
             await cluster.StartAsync(member.Id);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
@@ -12,7 +13,7 @@ public abstract class SignInFixture : IAsyncLifetime
     private protected const string Admin = "an-administrators-token-of-the-file";
 
     private readonly string _file = Path.GetTempFileName();
-    private readonly StandingClock _clock = new();
+    private readonly FakeTimeProvider _clock = new(DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.ToUnixTimeSeconds()));
 
     private protected TestNode Leader { get; private set; } = null!;
 
@@ -25,7 +26,7 @@ public abstract class SignInFixture : IAsyncLifetime
 
     private protected TestKey Key { get; } = new("one");
 
-    private protected long Now => _clock.Now.ToUnixTimeSeconds();
+    private protected long Now => _clock.GetUtcNow().ToUnixTimeSeconds();
 
     private protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -59,7 +60,7 @@ public abstract class SignInFixture : IAsyncLifetime
         GC.SuppressFinalize(this);
     }
 
-    private protected void Advance(TimeSpan time) => _clock.Now += time;
+    private protected void Advance(TimeSpan time) => _clock.Advance(time);
 
     /// <summary>The definition of an issuer that lets each subject write its own notes, with some changes.</summary>
     private protected string Definition(string patch = "{}")
@@ -108,13 +109,5 @@ public abstract class SignInFixture : IAsyncLifetime
         string[] words = ["issuer", "audience", "expired", "signature", "key", "algorithm"];
         var detail = (await ExpectAsync(401, "GET /v1/whoami", jwt)).Json.GetProperty("detail").GetString()!;
         Assert.True(words.Where(one => detail.Contains(one, StringComparison.Ordinal)).SequenceEqual([word]), detail);
-    }
-
-    private sealed class StandingClock : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; } =
-            DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.ToUnixTimeSeconds());
-
-        public override DateTimeOffset GetUtcNow() => Now;
     }
 }

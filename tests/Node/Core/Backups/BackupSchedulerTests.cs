@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Backups.Archive;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 
@@ -58,7 +58,7 @@ public sealed class BackupSchedulerTests : IDisposable
     /// <summary>The time of day is the system's, and waiting takes as long as it is told to.</summary>
     private sealed class Clock : TimeProvider
     {
-        public ManualTime Waits { get; } = new();
+        public FakeTimeProvider Waits { get; } = new();
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             Waits.CreateTimer(callback, state, dueTime, period);

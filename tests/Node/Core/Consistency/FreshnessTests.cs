@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 
@@ -7,12 +8,12 @@ public sealed class FreshnessTests
 {
     [Fact]
     public void Staleness_is_unknown_before_the_first_read_index() =>
-        Assert.Null(new Freshness(new TestClock()).Staleness);
+        Assert.Null(new Freshness(new FakeTimeProvider()).Staleness);
 
     [Fact]
     public void Freshness_counts_from_when_the_newest_proof_began()
     {
-        var clock = new TestClock();
+        var clock = new FakeTimeProvider();
         var freshness = new Freshness(clock);
         var early = clock.GetTimestamp();
         clock.Advance(TimeSpan.FromMilliseconds(30));
@@ -28,16 +29,5 @@ public sealed class FreshnessTests
 
         clock.Advance(TimeSpan.FromMilliseconds(5));
         Assert.Equal(TimeSpan.FromMilliseconds(25), freshness.Staleness);
-    }
-
-    private sealed class TestClock : TimeProvider
-    {
-        private long _now = 1000;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => _now;
-
-        public void Advance(TimeSpan time) => _now += time.Ticks;
     }
 }

@@ -1,8 +1,14 @@
+using Microsoft.Extensions.Time.Testing;
+
 namespace RaftCluster.Tests.Node.Core.Leases;
 
 /// <summary>
 /// A clock that goes when it is told to, and fires what is due then, in order, before <see cref="Advance"/> returns.
 /// </summary>
+/// <remarks>
+/// It is for the lease service, whose threads read the clock and set timers under a lock. <c>FakeTimeProvider</c> would
+/// run due timers inside those calls.
+/// </remarks>
 internal sealed class ManualTime : TimeProvider
 {
     private readonly Lock _lock = new();

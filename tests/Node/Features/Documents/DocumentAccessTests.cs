@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Platform.Security;
@@ -15,7 +16,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     private const string App = "https://app.example";
 
     private readonly string _file = Path.GetTempFileName();
-    private readonly Calendar _calendar = new();
+    private readonly FakeTimeProvider _calendar = new(new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
     private TestNode _leader = null!;
     private TestNode _follower = null!;
 
@@ -83,7 +84,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         using var expired = await TestEditor.OpenAsync(_leader, token: other);
 
         await _leader.SendAsync("DELETE", "/v1/tokens/a", null, AsAdmin);
-        _calendar.Now += TimeSpan.FromHours(1);
+        _calendar.Advance(TimeSpan.FromHours(1));
 
         Assert.Equal((4401, 4401), (await revoked.ClosedAsync(), await expired.ClosedAsync()));
     }
@@ -136,11 +137,11 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         var listed = await _follower.GetAsync("/v1/tokens/ada", AsAdmin);
         Assert.Equal("2030-01-01T02:00:00Z", listed.Json.GetProperty("expires").GetString());
 
-        _calendar.Now += TimeSpan.FromHours(2) - TimeSpan.FromSeconds(1);
+        _calendar.Advance(TimeSpan.FromHours(2) - TimeSpan.FromSeconds(1));
         Assert.Equal(201, (await _follower.PutAsync("a", "1", shown)).Status);
         Assert.Equal(200, (await _follower.SendAsync("POST", "/v3/kv/range", """{"key":"YQ=="}""", shown)).Status);
 
-        _calendar.Now += TimeSpan.FromSeconds(1);
+        _calendar.Advance(TimeSpan.FromSeconds(1));
         var refused = await _follower.GetAsync("/v1/kv/a", shown);
         Assert.Equal((401, true), (refused.Status, refused.Text.Contains("expired at 2030-01-01T02:00:00Z")));
         Assert.Equal(401, (await _follower.SendAsync("POST", "/v3/kv/range", """{"key":"YQ=="}""", shown)).Status);
@@ -155,7 +156,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         await _leader.SendAsync("POST", "/v3/auth/user/changepw", """{"name":"ada","password":"pw"}""", AsAdmin);
         Assert.Equal(200, (await LogInAsync("pw")).Status);
 
-        _calendar.Now += TimeSpan.FromHours(1);
+        _calendar.Advance(TimeSpan.FromHours(1));
 
         Assert.NotEqual(200, (await LogInAsync("pw")).Status);
     }
@@ -225,11 +226,4 @@ public sealed class DocumentAccessTests : IAsyncLifetime
 
     private async Task<string> MakeAsync(string name, string body) =>
         (await _leader.SendAsync("PUT", $"/v1/tokens/{name}", body, AsAdmin)).Json.GetProperty("token").GetString()!;
-
-    private sealed class Calendar : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; } = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-
-        public override DateTimeOffset GetUtcNow() => Now;
-    }
 }

@@ -1,6 +1,6 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Subscriptions.TestWorker;
 
@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.Features.Subscriptions;
 /// <summary>A key that fails harms no other.</summary>
 public sealed class FailingKeyTests : IAsyncLifetime
 {
-    private readonly ManualTime _clock = new();
+    private readonly FakeTimeProvider _clock = new();
     private TestNode _node = null!;
 
     public async ValueTask InitializeAsync()

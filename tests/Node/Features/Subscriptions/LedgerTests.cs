@@ -1,6 +1,6 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
 
@@ -9,7 +9,7 @@ public sealed class LedgerTests
 {
     private static readonly PushTarget _push = new(new Uri("https://a.example"), [], TimeSpan.FromSeconds(1), 1, 10);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Fact]
     public void Claim_runs_out_unless_it_is_extended()

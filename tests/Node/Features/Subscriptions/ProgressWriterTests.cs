@@ -1,7 +1,7 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
@@ -16,7 +16,7 @@ public sealed class ProgressWriterTests
     private static readonly PushTarget _push = new(new Uri("https://a.example"), [], TimeSpan.FromSeconds(1), 1, 10);
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Theory]
     [InlineData(1, false, false)]

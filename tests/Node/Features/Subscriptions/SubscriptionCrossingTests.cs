@@ -1,8 +1,8 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Replication.Sites;
 using RaftCluster.Tests.StateMachine;
@@ -42,7 +42,7 @@ public sealed class SubscriptionCrossingTests : IDisposable
     public async Task Retry_is_timed_by_the_cluster_and_not_by_the_wall_clock()
     {
         await using var node = await TestNode.LeaderAsync();
-        var clock = new ManualTime();
+        var clock = new FakeTimeProvider();
         node.Consensus.Clock = clock;
         await node.SubscribeAsync();
         await node.PutAsync("a", "1");

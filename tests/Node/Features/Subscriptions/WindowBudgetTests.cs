@@ -1,7 +1,7 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
 
@@ -81,7 +81,7 @@ public sealed class WindowBudgetTests
     [InlineData(3)]
     public void Parked_lanes_deliver_each_event_once_and_in_order_across_leaders(int seed)
     {
-        var (random, time, definition) = (new Random(seed), new ManualTime(), new SubscriptionDefinition());
+        var (random, time, definition) = (new Random(seed), new FakeTimeProvider(), new SubscriptionDefinition());
         var lanes = Enumerable.Range(0, 1500).Select(_ => (ulong)Math.Max(0, random.Next(-10, 10))).ToArray();
         var pool = new MemoryBudget("windows", 128 << 10);
         var budget = new WindowBudget(pool);

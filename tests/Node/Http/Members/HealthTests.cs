@@ -1,7 +1,7 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Http.Members;
 
@@ -73,7 +73,7 @@ public sealed class HealthTests
     {
         await using var node = await TestNode.LeaderAsync();
         using var moves = new ManualResetEventSlim();
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var tries = 0;
         var health = new Health(
             node.Consensus,

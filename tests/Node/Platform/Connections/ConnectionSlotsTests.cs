@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Platform.Connections;
-using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Platform.Connections;
 
@@ -23,7 +23,7 @@ public sealed class ConnectionSlotsTests
     [Fact]
     public async Task Silent_ones_make_room_for_new_ones_the_oldest_first()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var places = new ConnectionSlots("http", 3, time, NullLogger.Instance);
         var all = new List<(Connection Made, TrackedConnection Held)>();
         for (var at = 0; at < 5; at++)
@@ -46,7 +46,7 @@ public sealed class ConnectionSlotsTests
     [Fact]
     public async Task Busy_connections_stay_and_new_ones_are_refused_when_all_are_busy()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var places = new ConnectionSlots("http", 2, time, NullLogger.Instance);
         var (busy, idle, late) = (new Connection(), new Connection(), new Connection());
         (await places.AcquireAsync(busy))!.Begin();
@@ -68,7 +68,7 @@ public sealed class ConnectionSlotsTests
     [InlineData(false)]
     public async Task A_new_one_does_not_push_out_the_one_that_came_just_before(bool othersAreBusy)
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var places = new ConnectionSlots("http", 8, time, NullLogger.Instance);
         var all = Enumerable.Range(0, 8).Select(_ => new Connection()).ToList();
         foreach (var made in all[..7])
@@ -94,7 +94,7 @@ public sealed class ConnectionSlotsTests
     [Fact]
     public async Task A_new_one_waits_until_the_file_of_an_old_one_is_closed()
     {
-        var places = new ConnectionSlots("http", 1, new ManualTime(), NullLogger.Instance);
+        var places = new ConnectionSlots("http", 1, new FakeTimeProvider(), NullLogger.Instance);
         var old = new Connection();
         var held = (await places.AcquireAsync(old))!;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Platform.Tracing;
 
 namespace RaftCluster.Tests.Node.Platform.Tracing;
@@ -7,7 +8,7 @@ namespace RaftCluster.Tests.Node.Platform.Tracing;
 public sealed class ExportWatchTests : ILogger
 {
     private readonly List<(LogLevel Level, string Line)> _lines = [];
-    private readonly Clock _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Fact]
     public void A_loss_is_told_at_most_once_a_minute_and_its_end_once()
@@ -18,7 +19,7 @@ public sealed class ExportWatchTests : ILogger
         Export(watch, 5, arrived: false);
         Export(watch, 7, arrived: false);
         Assert.Contains(" 5 spans were lost so far", Assert.Single(_lines).Line, StringComparison.Ordinal);
-        _time.Now += ExportWatch.WarningInterval;
+        _time.Advance(ExportWatch.WarningInterval);
         Export(watch, 1, arrived: false);
         Assert.Contains(" 13 spans were lost so far", _lines[1].Line, StringComparison.Ordinal);
         Export(watch, 1, arrived: true);
@@ -73,14 +74,5 @@ public sealed class ExportWatchTests : ILogger
         }
 
         watch.Exported(count, arrived);
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        public TimeSpan Now { get; set; }
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Now.Ticks;
     }
 }

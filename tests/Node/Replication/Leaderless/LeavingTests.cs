@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
@@ -76,7 +77,7 @@ public sealed class LeavingTests
     [Fact]
     public void Disk_that_overflows_gets_fewer_moves_and_then_rests()
     {
-        var (time, disk) = (new SteppedTime(), new Disk("n4", 4));
+        var (time, disk) = (new FakeTimeProvider(), new Disk("n4", 4));
         var allowances = new MoveLimits(time);
 
         foreach (var (moves, next) in new[] { (32, 8), (8, 2), (2, 1) })
@@ -84,28 +85,19 @@ public sealed class LeavingTests
             allowances.ReportOverflow(disk, moves);
             allowances.ReportOverflow(disk, moves); // Another table meets the same overflow.
             Assert.Equal((0, false), (allowances.Of(disk), allowances.IsFull(disk)));
-            time.Now += TimeSpan.FromSeconds(5);
+            time.Advance(TimeSpan.FromSeconds(5));
             Assert.Equal(next, allowances.Of(disk));
         }
 
         allowances.ReportOverflow(disk, 1);
-        time.Now += TimeSpan.FromMinutes(9);
+        time.Advance(TimeSpan.FromMinutes(9));
         Assert.Equal((0, true), (allowances.Of(disk), allowances.IsFull(disk)));
         Assert.Equal(MoveLimits.Maximum, allowances.Of(disk with { Id = 5 }));
-        time.Now += TimeSpan.FromMinutes(2);
+        time.Advance(TimeSpan.FromMinutes(2));
         allowances.ReportOverflow(disk, 1);
-        time.Now += TimeSpan.FromMinutes(19);
+        time.Advance(TimeSpan.FromMinutes(19));
         Assert.True(allowances.IsFull(disk));
         allowances.Reset();
         Assert.Equal(MoveLimits.Maximum, allowances.Of(disk));
-    }
-
-    private sealed class SteppedTime : TimeProvider
-    {
-        public TimeSpan Now { get; set; }
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Now.Ticks;
     }
 }

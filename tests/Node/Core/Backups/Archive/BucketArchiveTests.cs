@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Backups.S3;
@@ -8,7 +9,6 @@ using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Core.Backups.Age;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -78,7 +78,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
     public async Task Timeout_is_for_a_part_and_a_lost_completion_counts(string server)
     {
         await ConnectAsync(server);
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var store = Store(time: time);
         var content = new byte[(2 * S3Connection.PartBytes) + 5];
         new Random(1).NextBytes(content);
@@ -345,7 +345,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         var file = _folder.Sub("credentials");
         var right = File.ReadAllText(_server.Credentials);
         File.WriteAllText(file, right.Replace(S3Server.SecretKey, "wrong-secret", StringComparison.Ordinal));
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var options = new S3Options(Proxy.Endpoint, S3Options.DefaultRegion, file);
         using var store = new S3Store(S3Url.Parse(_url)!, new(options, time, new Platform.Security.LogLines()));
         var rejection = await Assert.ThrowsAsync<S3RejectedException>(() => store.ListAsync(null, Token));

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
-using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Core.Backups.Archive;
@@ -12,7 +12,7 @@ namespace RaftCluster.Tests.Node.Core.Backups.Archive;
 public sealed class S3ConnectionTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     public void Dispose() => _folder.Dispose();
 
