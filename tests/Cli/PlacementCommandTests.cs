@@ -19,12 +19,7 @@ public sealed class PlacementCommandTests
         await using var node = await FakeNode.StartAsync();
         var left = new Queue<int>([8, 4, 0]);
         _ = node.Respond("GET", Path, _ => (200, Placement(moving: left.Dequeue()), []));
-        var prompt = new Prompt
-        {
-            Endpoints = node.Url,
-            IsInteractive = isInteractive,
-            Clock = TimeProvider.System,
-        };
+        var prompt = new Prompt { Endpoints = node.Url, IsInteractive = isInteractive };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "placement", "carts", "--wait"));
         Assert.Equal(isInteractive, prompt.Error.Contains("\r 50 %,    4 partitions move", StringComparison.Ordinal));
@@ -51,7 +46,7 @@ public sealed class PlacementCommandTests
                         ? (409, Refusal, [("Content-Type", "application/problem+json")])
                         : (200, """{"index":9,"committed":true,"members":[]}""", [])
             );
-        var prompt = new Prompt { Endpoints = node.Url, Clock = TimeProvider.System };
+        var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(isRemoved, await prompt.RunAsync("member", "remove", "n4") == ExitCodes.Ok);
         Assert.Equal(!isRemoved, prompt.Error.Contains("n4 still holds partitions", StringComparison.Ordinal));

@@ -144,8 +144,7 @@ public sealed class SubscriptionCommandTests
         }
     }
 
-    private static Prompt PromptOf(TestNode node) =>
-        new() { Endpoints = node.Self.Url.ToString(), Clock = TimeProvider.System };
+    private static Prompt PromptOf(TestNode node) => new() { Endpoints = node.Self.Url.ToString() };
 
     private static async Task<string> SayAsync(TestNode node, params string[] words)
     {

@@ -16,8 +16,7 @@ public sealed class LockTests : ClusterTests
     {
         var leader = await Cluster.LeaderAsync();
         var (here, there) = (Cluster.Others(leader).First(), Cluster.Others(leader).Last());
-        var stale = await AcquireAsync(here, "x", "ttl=10s&guard=jobs/");
-        Assert.Equal(201, (await here.Client.PutAsync("jobs/1", "x", ("Raft-Fence", $"a;{stale}"))).Status);
+        var stale = await PutAsHolderAsync(here, "x", TimeSpan.FromSeconds(2));
         Assert.Equal("fenced", (await here.Client.PutAsync("jobs/1", "unfenced")).Code);
 
         // It stands still, as a paused process does, and its lease runs out.
@@ -168,6 +167,27 @@ public sealed class LockTests : ClusterTests
         var answer = await node.Client.SendAsync(HttpMethod.Put, $"/v1/locks/a?owner={owner}&{terms}", body: null);
         Assert.True(answer.Status == 200, answer.ToString());
         return answer.Json.GetProperty("fence").GetInt64();
+    }
+
+    /// <summary>
+    /// Takes the lock, and creates a row that it guards. It starts over if the machine has stood still for the lease's
+    /// term.
+    /// </summary>
+    /// <returns>The fence with which the row was written.</returns>
+    private static async Task<long> PutAsHolderAsync(NodeProcess node, string owner, TimeSpan ttl)
+    {
+        var startedAt = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            var fence = await AcquireAsync(node, owner, $"ttl={ttl.TotalSeconds}s&guard=jobs/&wait=170s");
+            var put = await node.Client.PutAsync("jobs/1", owner, ("Raft-Fence", $"a;{fence}"));
+            if (put.Status == 201)
+            {
+                return fence;
+            }
+
+            Assert.True(put.Code == "fenced" && Stopwatch.GetElapsedTime(startedAt) > ttl, put.ToString());
+        }
     }
 
     private static async Task<long> GrantAsync(NodeProcess node, string ttl)

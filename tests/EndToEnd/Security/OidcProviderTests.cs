@@ -27,7 +27,16 @@ public sealed class OidcProviderTests
              "rules":[{"role":"write","on":["kv/{sub}/"]},{"role":"read","on":["kv/team/{/groups}/"]}]}
             """
         );
-        var created = (await cluster.RaftctlAsync(Admin, "issuer", "create", "shop", "--file", file)).Succeeds();
+        // A node gives up a fetch after five seconds, which a stalled machine may take. Each definition fetches again.
+        var created = await Eventually.HasAsync(
+            "the provider responds in time",
+            TimeSpan.Zero,
+            async () =>
+            {
+                var run = (await cluster.RaftctlAsync(Admin, "issuer", "create", "shop", "--file", file)).Succeeds();
+                return run.Error.Contains("there is no response in time", StringComparison.Ordinal) ? null : run;
+            }
+        );
         Assert.Equal("keys: key-1", created.Out.Trim());
         Assert.Contains("EdDSA", created.Error, StringComparison.Ordinal);
         var before = await provider.SignInAsync("bob", Cancellation);
