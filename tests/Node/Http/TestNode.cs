@@ -54,6 +54,8 @@ internal sealed class TestNode : IAsyncDisposable
 
     public Member Self { get; }
 
+    public TimeProvider Time { get; private init; } = null!;
+
     /// <summary>What it measures of itself.</summary>
     public NodeDiagnosis Diagnosis { get; private init; } = null!;
 
@@ -75,18 +77,22 @@ internal sealed class TestNode : IAsyncDisposable
 
     public HttpClient Http2 { get; private init; } = null!;
 
+    private IDisposable? RunningClock { get; init; }
+
     /// <summary>Starts one node that leads.</summary>
     /// <param name="change">Changes its options.</param>
     /// <param name="volume">Its disk; null when nobody watches its room.</param>
     /// <param name="audit">Its audit log; null for one of its own.</param>
     /// <param name="history">Its cluster's history; null for the one of all tests.</param>
     /// <param name="prepare">Gives it rows before it leads.</param>
+    /// <param name="time">Its clock; null for the test's <see cref="TestClock"/>.</param>
     public static async Task<TestNode> LeaderAsync(
         Func<NodeOptions, NodeOptions>? change = null,
         IVolume? volume = null,
         AuditLog? audit = null,
         History? history = null,
-        Action<TestNode>? prepare = null
+        Action<TestNode>? prepare = null,
+        TimeProvider? time = null
     )
     {
         for (var tries = 0; ; tries++)
@@ -94,7 +100,7 @@ internal sealed class TestNode : IAsyncDisposable
             try
             {
                 var member = Members(1)[0];
-                var node = await StartAsync(member, [member], change, volume, audit, history);
+                var node = await StartAsync(member, [member], change, volume, audit, history, time);
                 prepare?.Invoke(node);
                 node.Consensus.Lead();
                 return node;
@@ -109,12 +115,12 @@ internal sealed class TestNode : IAsyncDisposable
     /// <summary>Starts a leader and a follower.</summary>
     public static async Task<(TestNode Leader, TestNode Follower)> PairAsync(
         Func<NodeOptions, NodeOptions>? change = null,
-        TimeProvider? apiTime = null
+        TimeProvider? time = null
     )
     {
         var members = Members(2);
-        var leader = await StartAsync(members[0], members, change, apiTime: apiTime);
-        var follower = await StartAsync(members[1], members, change, apiTime: apiTime);
+        var leader = await StartAsync(members[0], members, change, time: time);
+        var follower = await StartAsync(members[1], members, change, time: time);
         leader.Consensus.Lead();
         follower.Consensus.Follow(leader.Consensus, leader.Self);
         return (leader, follower);
@@ -127,7 +133,7 @@ internal sealed class TestNode : IAsyncDisposable
         IVolume? volume = null,
         AuditLog? audit = null,
         History? history = null,
-        TimeProvider? apiTime = null
+        TimeProvider? time = null
     )
     {
         var options = new NodeOptions
@@ -142,12 +148,13 @@ internal sealed class TestNode : IAsyncDisposable
             Wait = TimeSpan.FromSeconds(30),
         };
         options = change?.Invoke(options) ?? options;
+        time ??= TestClock.Current;
         var folder = new TemporaryFolder();
         var store = RowStore.Open(
             Path.Combine(folder.Path, "rows"),
             new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 }
         );
-        var consensus = new TestConsensus(self, members, store, TimeProvider.System);
+        var consensus = new TestConsensus(self, members, store, time) { Clock = time };
         if (options.Site is not null)
         {
             // What a site sends and accepts follows its state version, which is the newest in a new cluster.
@@ -155,11 +162,11 @@ internal sealed class TestNode : IAsyncDisposable
         }
 
         TestNode? node = null;
-        var leases = new LeaseService(consensus, store, TimeProvider.System);
+        var leases = new LeaseService(consensus, store, time);
         store.LeaseListener = leases;
         leases.Start();
         var copies = new TestCopies(store, folder.Path);
-        var backups = new BackupSource(options, history ?? History, consensus, store, copies, TimeProvider.System);
+        var backups = new BackupSource(options, history ?? History, consensus, store, copies, time);
         var space = volume is null
             ? null
             : new NodeSpace(
@@ -174,7 +181,7 @@ internal sealed class TestNode : IAsyncDisposable
         consensus.Room = space is null
             ? null
             : new DiskAdmission(self.Id, store, _ => space.Current, static () => null);
-        var diagnosis = new NodeDiagnosis(TimeProvider.System);
+        var diagnosis = new NodeDiagnosis(time);
         var leaderless = new LeaderlessNode(
             LeaderlessOptions.Of(options, folder.Path, space) with
             {
@@ -182,7 +189,7 @@ internal sealed class TestNode : IAsyncDisposable
             },
             new OnlyHolder(self.Id),
             store,
-            TimeProvider.System,
+            time,
             NullLogger.Instance
         );
         backups.GatherLeaderlessRows = leaderless.StartBackupAsync;
@@ -196,7 +203,7 @@ internal sealed class TestNode : IAsyncDisposable
             backups,
             () => node?.NotWritable,
             logged.Factory,
-            apiTime ?? TimeProvider.System,
+            time,
             space,
             diagnosis,
             audit ?? AuditLog.Of(folder.Path, self.Id),
@@ -204,6 +211,8 @@ internal sealed class TestNode : IAsyncDisposable
         );
         return node = new TestNode(folder, store, consensus, leases, server, self)
         {
+            Time = time,
+            RunningClock = (time as TestClock)?.Run(),
             Logged = logged,
             Backups = backups,
             Copies = copies,
@@ -329,6 +338,8 @@ internal sealed class TestNode : IAsyncDisposable
         {
             await Space.DisposeAsync();
         }
+
+        RunningClock?.Dispose();
 
         // Its folder goes, so nothing is written out.
         Store.Abandon();

@@ -13,7 +13,9 @@ public abstract class SignInFixture : IAsyncLifetime
     private protected const string Admin = "an-administrators-token-of-the-file";
 
     private readonly string _file = Path.GetTempFileName();
-    private readonly FakeTimeProvider _clock = new(DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.ToUnixTimeSeconds()));
+    private readonly FakeTimeProvider _clock = new(
+        DateTimeOffset.FromUnixTimeSeconds(DateTimeOffset.UtcNow.ToUnixTimeSeconds())
+    );
 
     private protected TestNode Leader { get; private set; } = null!;
 
@@ -21,7 +23,7 @@ public abstract class SignInFixture : IAsyncLifetime
 
     private protected MockProvider Provider { get; } = new();
 
-    /// <summary>The nodes' timers. On the machine's, a fetch of keys would fail after five seconds.</summary>
+    /// <summary>The nodes' clock. The provider's keys come through a socket, and no limit may end that.</summary>
     private protected TimeWithoutLimits ApiTime { get; } = new();
 
     private protected TestKey Key { get; } = new("one");

@@ -78,7 +78,7 @@ public sealed class ReadGateTests
         return new Pair(
             leader,
             follower,
-            new ReadGate(follower.Consensus, follower.Store, new Freshness(TimeProvider.System))
+            new ReadGate(follower.Consensus, follower.Store, new Freshness(follower.Time))
         );
     }
 

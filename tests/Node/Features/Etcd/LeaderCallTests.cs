@@ -71,11 +71,12 @@ public sealed class LeaderCallTests : IAsyncLifetime
     {
         _follower.Consensus.IsCutOff = true;
         _follower.Consensus.LoseLeader();
+        TestClock.Current.Advance(TimeSpan.FromSeconds(3));
         await Eventually.HoldsAsync(
             "the node was without a leader for longer than an election",
             () =>
                 (
-                    _follower.Services.Freshness.Staleness ?? DateTimeOffset.UtcNow - _follower.Diagnosis.StartedAt
+                    _follower.Services.Freshness.Staleness ?? _follower.Time.GetUtcNow() - _follower.Diagnosis.StartedAt
                 ).TotalSeconds > 3
         );
 

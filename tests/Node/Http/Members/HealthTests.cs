@@ -153,7 +153,7 @@ public sealed class HealthTests
     {
         await using var node = await TestNode.LeaderAsync();
         var incomplete = 2;
-        var health = new Health(node.Consensus, node.Store, () => null, TimeProvider.System)
+        var health = new Health(node.Consensus, node.Store, () => null, node.Time)
         {
             IncompleteReplicas = () => incomplete,
         };
@@ -181,7 +181,7 @@ public sealed class HealthTests
     public async Task A_copy_that_waits_for_room_names_the_disk(int incomplete, bool isLow, string? said)
     {
         await using var node = await TestNode.LeaderAsync();
-        var health = new Health(node.Consensus, node.Store, () => null, TimeProvider.System)
+        var health = new Health(node.Consensus, node.Store, () => null, node.Time)
         {
             IncompleteReplicas = () => incomplete,
             IsDiskLow = () => isLow,

@@ -18,6 +18,7 @@ internal sealed class TestCopies : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
     private readonly List<TestHolder> _nodes = [];
+    private readonly IDisposable _runningClock = TestClock.Current.Run();
 
     private TestCopies() { }
 
@@ -101,6 +102,7 @@ internal sealed class TestCopies : IAsyncDisposable
             await node.DisposeAsync();
         }
 
+        _runningClock.Dispose();
         _folder.Dispose();
     }
 }
@@ -475,15 +477,22 @@ internal sealed class TestHolder : IAsyncDisposable
     }
 }
 
-/// <summary>The machine's clocks, with a time of day that a test can move.</summary>
+/// <summary>The test's clock as one node sees it, with a time of day that the test can move.</summary>
 internal sealed class ShiftedTime : TimeProvider
 {
+    private readonly TestClock _clock = TestClock.Current;
+
     public TimeSpan Ahead { get; set; }
 
     /// <summary>How far its monotonic clock is ahead.</summary>
     public TimeSpan Passed { get; set; }
 
-    public override long GetTimestamp() => base.GetTimestamp() + (long)(Passed.TotalSeconds * TimestampFrequency);
+    public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Ahead;
+    public override long GetTimestamp() => _clock.GetTimestamp() + Passed.Ticks;
+
+    public override DateTimeOffset GetUtcNow() => _clock.GetUtcNow() + Ahead;
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+        _clock.CreateTimer(callback, state, dueTime, period);
 }

@@ -15,6 +15,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     private readonly TemporaryFolder _folder = new();
     private readonly List<TestHolder> _nodes = [];
+    private readonly IDisposable _runningClock = TestClock.Current.Run();
     private readonly Lock _gate = new();
     private readonly string _conflicts;
 
@@ -236,6 +237,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         }
 
         _nodes.ForEach(node => node.Store.Dispose());
+        _runningClock.Dispose();
         _folder.Dispose();
     }
 

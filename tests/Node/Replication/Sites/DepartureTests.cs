@@ -167,7 +167,7 @@ public sealed class DepartureTests
 
         async Task<LinkException?> HearNothingAsync(string name)
         {
-            var local = new LocalSite(us.Consensus, us.Store, new(), TimeProvider.System, (_, _) => null);
+            var local = new LocalSite(us.Consensus, us.Store, new(), us.Time, (_, _) => null);
             using var before = us.Store.Read();
             var site = SiteRow.Read(before, name)!;
             var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);

@@ -189,7 +189,7 @@ public sealed class SharedKeepAliveTests
         eu.Consensus.Clock = new ShiftedTime { Ahead = TimeSpan.FromHours(isDue ? 1 : 0) };
         await LinkAsync(eu, us);
         await eu.SeesAsync("behind", "{}");
-        eu.Consensus.Clock = TimeProvider.System;
+        eu.Consensus.Clock = eu.Time;
         await MeetAsync(eu, us);
 
         await eu.SeesAsync("k", isDue ? """{"n":1}""" : null);

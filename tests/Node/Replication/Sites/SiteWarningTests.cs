@@ -32,7 +32,7 @@ public sealed class SiteWarningTests
         await using var us = await StartAsync("us", static options => options with { StateVersion = 5 });
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         var log = new LogLines();
-        var local = new LocalSite(eu.Consensus, eu.Store, new(), TimeProvider.System, static (_, _) => null);
+        var local = new LocalSite(eu.Consensus, eu.Store, new(), eu.Time, static (_, _) => null);
         var warnings = new SiteWarnings(local, static _ => null, TimeSpan.FromDays(7), log);
 
         warnings.LogNew();

@@ -42,7 +42,9 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
                 {
                     made.Consensus.EntryTime = () => TimeAfter(made.Store.Applied.Time);
                     made.Consensus.HistoryId = (history ?? TestNode.History).ClusterId;
-                }
+                },
+                // The tests compare the times of backups with those of files, of S3 servers and of the restore command.
+                time: TimeProvider.System
             )
         );
 
