@@ -65,6 +65,9 @@ internal static class FoldPlan
         var dropsContent = rowsToRemove.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
         foreach (var (index, part) in parts.Index())
         {
+#if CHAOS
+            written = Mutant.Is(DocumentMutants.FoldWithoutComparing) ? rows.Union : written;
+#endif
             written = UpdateOutline.Union([written, part.Outline]);
 
             var isCoveredNow = rowsToRemove.ToLookup(row => written.Covers(row.Outline));
