@@ -11,8 +11,6 @@ namespace RaftCluster.Chaos.Documents;
 /// <param name="violate">Receives violations.</param>
 internal sealed class DocumentEditor(long client, Random chance, Action<Violation> violate)
 {
-    private static readonly TimeSpan _keystroke = TimeSpan.FromMilliseconds(15);
-
     /// <summary>A node that is paused leaves a socket that looks alive.</summary>
     private static readonly TimeSpan _silence = TimeSpan.FromSeconds(12);
 
@@ -29,6 +27,17 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
     /// Whether it responds to the first sync step 1 only after a pause, so that its message 102 is earlier.
     /// </summary>
     public bool IsLate { get; init; }
+
+    /// <summary>The time between two letters.</summary>
+    public TimeSpan Keystroke { get; init; } = TimeSpan.FromMilliseconds(15);
+
+    /// <summary>While this holds, it stays connected although all that it typed is saved.</summary>
+    public Func<bool> KeepsReading { get; init; } = static () => false;
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Opens its sockets in a simulation; null for the real network.</summary>
+    public HttpMessageInvoker? Network { get; init; }
 
     public IReadOnlyCollection<Edit> State => _state;
 
@@ -51,19 +60,20 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
     /// <returns>False when the connection ended before that.</returns>
     public async Task<bool> VisitAsync(Uri node, PromisedEdits promised, int keystrokes, CancellationToken stop)
     {
-        using var socket = new ClientWebSocket();
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        // It sends no pings, as a browser sends none.
+        using var socket = new ClientWebSocket { Options = { KeepAliveInterval = TimeSpan.Zero } };
+        using var limit = new CancellationTokenSource(_silence, Time);
+        await using var stopping = stop.Register(limit.Cancel);
         var visit = new Visit(socket, promised, promised.Now, limit);
         Task<byte[]>? receiving = null;
         try
         {
-            limit.CancelAfter(_silence);
-            await socket.ConnectAsync(new Uri($"ws://{node.Authority}/v1/documents/notes/plan"), limit.Token);
+            await socket.ConnectAsync(new Uri($"ws://{node.Authority}/v1/documents/notes/plan"), Network, limit.Token);
             await visit.SendAsync([YjsWire.Sync, YjsWire.Step1], YjsWire.WriteVector(_state));
             await AskSavedAsync(visit);
             receiving = visit.ReceiveAsync();
-            var pause = Task.Delay(IsLate ? 10 * _keystroke : _keystroke, CancellationToken.None);
-            while (keystrokes > 0 || !visit.IsSynced || !visit.IsSaved || _saved < _own.Count)
+            var pause = Task.Delay(IsLate ? 10 * Keystroke : Keystroke, Time, CancellationToken.None);
+            while (keystrokes > 0 || !visit.IsSynced || !visit.IsSaved || _saved < _own.Count || KeepsReading())
             {
                 if (await Task.WhenAny(pause, receiving) == receiving)
                 {
@@ -72,7 +82,7 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
                     continue;
                 }
 
-                pause = Task.Delay(_keystroke, CancellationToken.None);
+                pause = Task.Delay(Keystroke, Time, CancellationToken.None);
                 await AnswerAsync(visit);
                 if (keystrokes-- > 0)
                 {

@@ -32,6 +32,8 @@ internal sealed partial class Forwarder : IDisposable
         DangerousDisablePathAndQueryCanonicalization = true,
     };
 
+    // A WebSocket times its pings by the real clock, so it sends none in a simulation.
+    private readonly TimeSpan _socketPingInterval;
     private readonly HttpMessageInvoker _http;
 
     // The id of this node.
@@ -48,6 +50,7 @@ internal sealed partial class Forwarder : IDisposable
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> members)
     {
         _node = options.Node;
+        _socketPingInterval = options.Network is null ? TimeSpan.FromSeconds(20) : TimeSpan.Zero;
         _security = options.Security;
         _time = time;
         // In a simulation, Network replaces the sockets.
@@ -122,7 +125,7 @@ internal sealed partial class Forwarder : IDisposable
         using var template = PostTo(leader, call.Target.Path, credentials);
         var socket = new ClientWebSocket
         {
-            Options = { KeepAliveInterval = TimeSpan.FromSeconds(20), KeepAliveTimeout = TimeSpan.FromSeconds(40) },
+            Options = { KeepAliveInterval = _socketPingInterval, KeepAliveTimeout = TimeSpan.FromSeconds(40) },
         };
         foreach (var (name, values) in template.Headers.NonValidated)
         {

@@ -1,7 +1,7 @@
 using System.Buffers.Text;
-using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.Documents;
@@ -33,7 +33,7 @@ internal static class DocumentRow
     public const char FoldMark = '~';
 
     /// <summary>The id of a new row. It is random, so sites never write the same row.</summary>
-    public static string NewId() => Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
+    public static string NewId() => Base64Url.EncodeToString(RandomNumbers.NextBytes(12));
 
     /// <summary>About how many bytes an update takes in a row: its base64, plus 16 for the JSON around it.</summary>
     public static int SizeOf(DocumentUpdate update) => Base64.GetMaxEncodedToUtf8Length(update.Bytes.Length) + 16;

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.StateMachine.Storage;
 
@@ -46,7 +47,7 @@ internal sealed class OpenRoom
         _owner = owner;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
         // Each room folds a random number of updates early, so that documents that grow in step don't fold together.
-        _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(FoldScheduler.MaxEarly + 1), _memory);
+        _room = new Room(rooms.Meters, foldsEarly: RandomNumbers.Next(0, FoldScheduler.MaxEarly + 1), _memory);
     }
 
     public DocumentName Name { get; }
