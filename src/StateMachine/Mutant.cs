@@ -97,6 +97,7 @@ public static class Mutant
     [
         .. SiteMutants.All,
         .. DocumentMutants.All,
+        .. LeaseMutants.All,
         .. UploadMutants.All,
         ProgressBeforeResponse,
         ForgetClaims,

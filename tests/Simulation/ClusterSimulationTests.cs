@@ -16,6 +16,15 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     public Task Tables_without_a_leader_keep_their_promises() => RunTwiceAsync(SimulationProcess.Leaderless);
 
     [Fact]
+    public async Task Leases_and_documents_keep_their_promises()
+    {
+        var report = await RunTwiceAsync(SimulationProcess.Features);
+
+        Assert.Matches("[1-9][0-9]* leases expired, [1-9][0-9]* locks granted", report);
+        Assert.Matches("[1-9][0-9]* folds", report);
+    }
+
+    [Fact]
     public async Task Sites_and_subscriptions_keep_their_promises() =>
         Assert.Matches("[1-9][0-9]* deltas", await RunTwiceAsync(SimulationProcess.Sites));
 

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Tests.Simulation.Features;
 using RaftCluster.Tests.Simulation.Sites;
 
 namespace RaftCluster.Tests.Simulation;
@@ -16,6 +17,7 @@ internal static class SimulationProcess
     public const string RunsVariable = "RAFT_SIMULATION_RUNS";
     public const string Leaderless = "leaderless";
     public const string Sites = "sites";
+    public const string Features = "features";
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
 
@@ -73,10 +75,7 @@ internal static class SimulationProcess
             static () => ProcessTime.Current
         );
 #endif
-        var isOfSites = Environment.GetEnvironmentVariable(KindVariable) == Sites;
-        var test = isOfSites
-            ? nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises)
-            : nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises);
+        var (test, run) = SimulationOf(Environment.GetEnvironmentVariable(KindVariable));
         var (hasFailed, simulated) = (false, TimeSpan.Zero);
         var seeds = Enumerable.Range(Setting(SeedVariable)!.Value, Setting(RunsVariable)!.Value);
         foreach (var seed in seeds.TakeWhile(_ => !hasFailed))
@@ -88,7 +87,7 @@ internal static class SimulationProcess
                 (_, why) => world.Fail(why),
                 new ProcessTime(world, TimeSpan.Zero)
             ).UseForProcess();
-            var written = await (isOfSites ? SitesRun.RunAsync(world) : LeaderlessRun.RunAsync(world));
+            var written = await run(world);
             simulated += world.Now;
             Console.WriteLine($"seed {seed}: trace {world.Trace:x16}, {written} writes in {World.Show(world.Now)} s");
             if (world.Violation is { } violation)
@@ -109,6 +108,14 @@ internal static class SimulationProcess
         );
         return hasFailed ? 1 : 0;
     }
+
+    private static (string Test, Func<World, Task<int>> Run) SimulationOf(string? kind) =>
+        kind switch
+        {
+            Sites => (nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises), SitesRun.RunAsync),
+            Features => (nameof(ClusterSimulationTests.Leases_and_documents_keep_their_promises), FeaturesRun.RunAsync),
+            _ => (nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises), LeaderlessRun.RunAsync),
+        };
 
     /// <summary>No fault may make a background task fail.</summary>
     private sealed class FailureLog(World world) : ILogger

@@ -37,6 +37,8 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
         var response = new TaskCompletionSource<HttpResponseMessage?>();
         if (!isCut)
         {
+            var socket =
+                request.Headers.Upgrade.Count > 0 ? new SocketUpgrade(Network, from, time, to, http, Respond) : null;
             target.Resets.Add(Reset);
             target.Time.After(
                 Network.Latency(from, to),
@@ -50,7 +52,10 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
                         sites.World.Record(exchange.StatusCode < 400 ? exchange.Sent : []);
                         CountDeltas(http, message is null ? [] : exchange.Sent);
                         target.Resets.Remove(Reset);
-                        Respond(target.Time.HasEnded ? null : message);
+                        if (socket?.TryClose() != true)
+                        {
+                            Respond(target.Time.HasEnded ? null : message);
+                        }
                     })
             );
         }

@@ -29,14 +29,19 @@ internal sealed class LinkedSites : IDisposable
     private readonly HttpMessageInvoker _http;
     private int _requests;
 
-    public LinkedSites(World world)
+    /// <param name="world">The run.</param>
+    /// <param name="singleCluster">The size of a cluster that runs alone, and is no site; null for sites.</param>
+    public LinkedSites(World world, int? singleCluster = null)
     {
         World = world;
         Network = new Network(world);
         MaxSkew = world.Chance(0.3) ? TimeSpan.Zero : world.Between(100, 20_000);
         Backlog = TimeSpan.FromSeconds(world.Pick<int>([10, 150, 1000]));
-        string[] names = world.Chance(0.7) ? ["eu", "us", "ap"] : ["eu", "us"];
-        All = [.. names.Select(name => new SimulatedSite(name, this, _folder))];
+        string[] names =
+            singleCluster is not null ? ["n"]
+            : world.Chance(0.7) ? ["eu", "us", "ap"]
+            : ["eu", "us"];
+        All = [.. names.Select(name => new SimulatedSite(name, this, _folder, singleCluster))];
         Nodes = [.. All.SelectMany(site => site.Nodes)];
         _clientTime = new ProcessTime(world, TimeSpan.Zero);
         _http = new HttpMessageInvoker(new HttpLink(this, this, _clientTime));
@@ -85,7 +90,8 @@ internal sealed class LinkedSites : IDisposable
         string method,
         string target,
         string? json = null,
-        string? idempotencyKey = null
+        string? idempotencyKey = null,
+        string? fence = null
     )
     {
         var url = new Uri(World.Pick(site.Nodes).Member.Url, target);
@@ -98,6 +104,11 @@ internal sealed class LinkedSites : IDisposable
         if (idempotencyKey is not null)
         {
             request.Headers.Add("Idempotency-Key", idempotencyKey);
+        }
+
+        if (fence is not null)
+        {
+            request.Headers.Add("Raft-Fence", fence);
         }
 
         using var timeout = new CancellationTokenSource(_clientTimeout, _clientTime);

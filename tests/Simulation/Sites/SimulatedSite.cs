@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Simulation.Sites;
 /// <summary>One cluster among the sites.</summary>
 internal sealed class SimulatedSite
 {
-    public SimulatedSite(string name, LinkedSites sites, TemporaryFolder folder)
+    public SimulatedSite(string name, LinkedSites sites, TemporaryFolder folder, int? size)
     {
         var world = sites.World;
         Name = name;
@@ -17,7 +17,7 @@ internal sealed class SimulatedSite
         Nodes =
         [
             .. Enumerable
-                .Range(1, world.Pick<int>([1, 1, 3]))
+                .Range(1, size ?? world.Pick<int>([1, 1, 3]))
                 .Select(number => new SiteNode(this, $"{name}{number}", folder.Sub($"{name}{number}"))),
         ];
     }

@@ -1,7 +1,4 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.Node.Operations.Retention;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation.Sites;
 
@@ -15,6 +12,7 @@ internal sealed class SiteFaults(
 )
 {
     private readonly World _world = sites.World;
+    private readonly NodeFaults _nodes = new(sites);
 
     /// <summary>
     /// The length of each site's log when it had all tables, or after its last restore. It never goes back further.
@@ -37,15 +35,15 @@ internal sealed class SiteFaults(
             CutSite,
             CutSite,
             CutLink,
-            CutNode,
-            Delay,
-            Kill,
-            KillSite,
-            Pause,
-            Lag,
-            Elect,
-            Compact,
-            Compact,
+            _nodes.CutNode,
+            _nodes.Delay,
+            _nodes.Kill,
+            _nodes.KillSite,
+            _nodes.Pause,
+            _nodes.Lag,
+            _nodes.Elect,
+            _nodes.Compact,
+            _nodes.Compact,
             MoveHome,
         ];
         var brief = Array.FindAll(all, _ => _world.Chance(0.6));
@@ -83,66 +81,15 @@ internal sealed class SiteFaults(
     }
 
     private void CutSite(SiteNode node, TimeSpan time) =>
-        Cut(node.Site.Nodes, sites.Nodes.Except(node.Site.Nodes), time, bothWays: true);
+        _nodes.Cut(node.Site.Nodes, sites.Nodes.Except(node.Site.Nodes), time, bothWays: true);
 
     private void CutLink(SiteNode node, TimeSpan time) =>
-        Cut(node.Site.Nodes, _world.Pick(sites.All.FindAll(site => site != node.Site)).Nodes, time, _world.Chance(0.5));
-
-    private void CutNode(SiteNode node, TimeSpan time) =>
-        Cut([node], node.Site.Nodes.Where(other => other != node), time, bothWays: true);
-
-    private void Cut(List<SiteNode> side, IEnumerable<SiteNode> others, TimeSpan time, bool bothWays)
-    {
-        foreach (var other in others)
-        {
-            side.ForEach(node => sites.Network.Cut(node, other, time));
-            if (bothWays)
-            {
-                side.ForEach(node => sites.Network.Cut(other, node, time));
-            }
-        }
-    }
-
-    private void Delay(SiteNode node, TimeSpan time)
-    {
-        var maxMs = _world.Pick<double>([200, 3000, 10_000]);
-        sites.Nodes.ForEach(other => sites.Network.Slow(node, other, time, maxMs));
-    }
-
-    private void Kill(SiteNode node, TimeSpan time)
-    {
-        node.DownUntil = _world.Now + time;
-        node.Process?.Kill();
-    }
-
-    private void KillSite(SiteNode node, TimeSpan time) =>
-        node.Site.Nodes.ForEach(one => Kill(one, time * _world.Random.NextDouble()));
-
-    private void Pause(SiteNode node, TimeSpan time) => node.Process?.Time.PausedUntil = _world.Now + time;
-
-    private void Lag(SiteNode node, TimeSpan time) => node.LagsUntil = _world.Now + (time / 4);
-
-    private void Elect(SiteNode node, TimeSpan time) => node.Site.Log.Elect();
-
-    /// <summary>Drops all history that the leader's rules let go.</summary>
-    private void Compact(SiteNode node, TimeSpan time)
-    {
-        if (node.Site.Nodes.Find(one => one.IsRunning && one.Process!.Consensus.LedTerm != 0) is { } leader)
-        {
-            using var rows = leader.Store.Read();
-            var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null) { SiteBacklog = sites.Backlog };
-            var floor = Compaction.FloorOf(
-                rows,
-                leader.Process!.HistoryHolders,
-                policy,
-                leader.Process.Time.GetUtcNow()
-            );
-            var compaction = EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor)));
-            _world.Start(() =>
-                leader.Process.Consensus.ProposeAsync(compaction, Durability.Quorum, CancellationToken.None).AsTask()
-            );
-        }
-    }
+        _nodes.Cut(
+            node.Site.Nodes,
+            _world.Pick(sites.All.FindAll(site => site != node.Site)).Nodes,
+            time,
+            _world.Chance(0.5)
+        );
 
     /// <summary>Only the home itself agrees.</summary>
     private void MoveHome(SiteNode node, TimeSpan time)
@@ -156,7 +103,7 @@ internal sealed class SiteFaults(
     {
         var (length, isRestore) = (_world.Random.Next(_oldest[site], site.Log.MaxApplied + 1), _world.Chance(0.6));
         _world.Note($"{site} is {(isRestore ? "restored" : "set back")} from entry {site.Log.MaxApplied} to {length}");
-        site.Nodes.ForEach(node => Kill(node, _world.Between(200, 3000)));
+        site.Nodes.ForEach(node => _nodes.Kill(node, _world.Between(200, 3000)));
         await _world.DelayAsync(1, 2);
         if (isRestore)
         {

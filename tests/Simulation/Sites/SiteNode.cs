@@ -17,6 +17,9 @@ internal sealed class SiteNode(SimulatedSite site, string name, string data)
 
     public RowStore Store { get; private set; } = Open(data);
 
+    /// <summary>How far its clock is ahead.</summary>
+    public TimeSpan Skew { get; set; } = site.Skew;
+
     /// <summary>Null while it is down.</summary>
     public SiteProcess? Process { get; set; }
 

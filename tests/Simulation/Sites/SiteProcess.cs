@@ -25,7 +25,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
     public SiteProcess(LinkedSites sites, SiteNode node)
     {
         (_sites, _node) = (sites, node);
-        Time = new ProcessTime(sites.World, node.Site.Skew);
+        Time = new ProcessTime(sites.World, node.Skew);
         Consensus = new ModelConsensus(node, Time, sites.World);
     }
 
@@ -52,7 +52,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
             Listen = IPAddress.Loopback,
             Members = [.. site.Nodes.Select(node => node.Member)],
             ClusterId = site.History.ClusterId,
-            Site = site.Name,
+            Site = _sites.All.Count > 1 ? site.Name : null,
             SiteBacklog = _sites.Backlog,
             Network = new HttpLink(_sites, _node, Time),
         };
@@ -73,6 +73,9 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
             Time
         );
         server.Node.LongReads.Milliseconds = static () => 0;
+
+        // Without its threads, it runs reads on the thread pool.
+        server.Node.LongReads.Dispose();
         HistoryHolders = server.Node.HistoryHolders;
         Dispatcher = new Dispatcher((HttpServices)server.Node);
     }

@@ -271,6 +271,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             return null;
         }
 
+#if CHAOS
+        if (Mutant.Is(LeaseMutants.RenewWithoutMajority))
+        {
+            return tenure;
+        }
+#endif
         try
         {
             return await ReadBarrier.WaitAsync(_consensus, cancellation).ConfigureAwait(false) is null ? null : tenure;
@@ -360,6 +366,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     private void ReleaseHold(Tenure tenure, long id)
     {
+#if CHAOS
+        if (Mutant.Is(LeaseMutants.HoldOutlivesWait))
+        {
+            return;
+        }
+#endif
         lock (_gate)
         {
             tenure.Expiries.ReleaseHold(id, Now);
