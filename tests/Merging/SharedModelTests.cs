@@ -220,7 +220,7 @@ public sealed class SharedModelTests
             return
             [
                 .. rows.Range(SystemTables.Leases, KeyRange.All, rows.Position.Revision)
-                    .Where(lease => ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span)).Deadline <= _now)
+                    .Where(lease => ExpiryLeases.StoredExpiry(0, LeaseRecord.Read(lease.Value.Span)).Deadline <= _now)
                     .Select(lease => LeaseRecord.IdOf(lease.Key.Span)),
             ];
         }

@@ -8,6 +8,10 @@ namespace RaftCluster.StateMachine.Replicas;
 /// has a <see cref="Branch"/> for each concurrent write, which expires by itself. A branch's head is its metadata with
 /// the expiry: a <see cref="ReplicaValue"/> without the value. A row in the older form has no branches, and one head.
 /// </summary>
+/// <remarks>
+/// A head's <c>ExpiryChangedAt</c> is 0 if the branch's own write has set the expiry. Otherwise it is the time when the
+/// expiry was set: by a later change of the expiry, or by an earlier write from which a patch has inherited it.
+/// </remarks>
 public static class MergedRowExpiry
 {
     /// <summary>The row at a time (in microseconds since 1970), without the branches that have expired.</summary>
@@ -64,36 +68,34 @@ public static class MergedRowExpiry
     /// 10:00. In the merge, Q survives and P is dropped. But P's expiry was set later (11:00), so Q gets it: 13:00.
     /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
-    /// <param name="one">The first of them.</param>
-    /// <param name="other">The second.</param>
-    public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
+    /// <param name="first">The first of them.</param>
+    /// <param name="second">The second.</param>
+    public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow first, MergedRow second)
     {
         if (!merged.IsBranched)
         {
             return merged;
         }
 
-        // 1. When the oldest expiry that may be replaced was set: Q's, at 10:00. A survivor whose own write has set its
-        // expiry (0) keeps it, and is left out.
+        // A shortcut for the usual merge, which changes nothing: a dropped branch can pass on its expiry only if that
+        // was set later than some survivor's. InheritExpiry makes the exact decision for each survivor.
         var oldestSurvivingChange = merged
             .Branches.Select(ExpiryChangedAtOf)
             .Where(static changedAt => changedAt > 0)
             .DefaultIfEmpty(long.MaxValue)
             .Min();
-
-        // 2. The dropped branches whose expiry was set after that: P, at 11:00. Usually there are none.
-        var droppedWithNewerExpiry = one
-            .Branches.Concat(other.Branches)
+        var droppedCandidates = first
+            .Branches.Concat(second.Branches)
             .Where(branch => ExpiryChangedAtOf(branch) > oldestSurvivingChange && !merged.Writes.Contains(branch.Stamp))
             .OrderBy(static branch => branch.Stamp)
             .ToList();
-        if (droppedWithNewerExpiry.Count == 0)
+        if (droppedCandidates.Count == 0)
         {
             return merged;
         }
 
-        // 3. Each survivor takes the newer expiry of the branches that it has replaced: Q gets P's 13:00.
-        return MapHeads(merged, (stamp, head) => InheritExpiry(merged, stamp, head, droppedWithNewerExpiry));
+        // Each survivor takes the newer expiry of the branches that it has replaced: Q gets P's 13:00.
+        return MapHeads(merged, (stamp, head) => InheritExpiry(merged, stamp, head, droppedCandidates));
     }
 
     /// <summary>Gives a surviving branch's head the newest expiry of the dropped branches that it replaced.</summary>
@@ -119,10 +121,6 @@ public static class MergedRowExpiry
         return head;
     }
 
-    /// <summary>
-    /// When a branch's expiry was set, if that was by a later change, or by an earlier write from which a patch has
-    /// inherited it. It is 0 if the branch's own write has set the expiry.
-    /// </summary>
     private static long ExpiryChangedAtOf(Branch branch) => HeadOf(branch.Head).ExpiryChangedAt;
 
     private static bool HasExpired(in Stamp stamp, ReadOnlyMemory<byte> head, long now) =>

@@ -46,7 +46,7 @@ public sealed class Expiries
         row switch
         {
             _ when IsEmpty => default,
-            { Merged: { Exists: true } merged } => OfLongest(merged.Writes),
+            { Merged: { Exists: true } merged } => OfLongestLived(merged.Writes),
             { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
             _ => default,
         };
@@ -63,7 +63,7 @@ public sealed class Expiries
 
         var live = row.Versions.Where(static version => !version.IsDelete).ToList();
         var matching = live.FindAll(version => version.Content.Span.SequenceEqual(value.Span));
-        return OfLongest((matching.Count > 0 ? matching : live).Select(static version => version.Stamp));
+        return OfLongestLived((matching.Count > 0 ? matching : live).Select(static version => version.Stamp));
     }
 
     /// <summary>Whether a version is the tombstone of an expiry, rather than a client's delete.</summary>
@@ -150,7 +150,7 @@ public sealed class Expiries
 
     /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
     public Expiries AlignedByLease() =>
-        _byStamp.Aggregate(this, (result, entry) => result.With(entry.Key, LatestOfLease(entry.Value)));
+        _byStamp.Aggregate(this, (result, entry) => result.With(entry.Key, LatestOnSameLease(entry.Value)));
 
     /// <summary>Returns a copy in which the versions on a lease have its new deadline.</summary>
     /// <param name="lease">The lease's expiry after a keep-alive.</param>
@@ -183,7 +183,7 @@ public sealed class Expiries
         foreach (var version in row.Versions)
         {
             var own = Of(version.Stamp);
-            retained = retained.With(version.Stamp, version.IsDelete ? own : LatestOfLease(own));
+            retained = retained.With(version.Stamp, version.IsDelete ? own : LatestOnSameLease(own));
         }
 
         return retained;
@@ -230,7 +230,7 @@ public sealed class Expiries
 
     // The expiry of the longest-lived of some versions; never if one of them does not expire. Expiry.Later would rank
     // "never" lowest, because it merges what two sites list for one version. So that case is handled first.
-    private Expiry OfLongest(IEnumerable<Stamp> stamps)
+    private Expiry OfLongestLived(IEnumerable<Stamp> stamps)
     {
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
         if (expiries.Exists(static expiry => expiry.IsNever))
@@ -245,6 +245,6 @@ public sealed class Expiries
     }
 
     // The latest deadline that any version on the same lease has.
-    private Expiry LatestOfLease(Expiry expiry) =>
+    private Expiry LatestOnSameLease(Expiry expiry) =>
         _byStamp.Values.Where(listed => listed.SharedId == expiry.SharedId).Aggregate(expiry, Expiry.Later);
 }

@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Sites;
 // ExpiryLeases finds, creates and renews that lease. There are two kinds:
 // - A timed lease ends at the expiry's deadline.
 // - A proxy lease stands for a client's lease at another site (IsOnClientLease), and never ends by itself.
-// An expiry's SharedId identifies its lease at all sites. ExpiryOf, in the other part, reads the expiry back from a
+// An expiry's SharedId identifies its lease at all sites. StoredExpiry, in the other part, reads the expiry back from a
 // lease. The local ids are far above those that derive from revisions, and below 2^53, so that JavaScript clients can
 // still represent them exactly.
 public static partial class ExpiryLeases
@@ -40,7 +40,7 @@ public static partial class ExpiryLeases
                 continue;
             }
 
-            var expiry = ExpiryOf(id, LeaseRecord.Read(row.Value.Span));
+            var expiry = StoredExpiry(id, LeaseRecord.Read(row.Value.Span));
             if (expiry.IsOnClientLease)
             {
                 yield return (id, row.Created, expiry);
@@ -91,7 +91,7 @@ public static partial class ExpiryLeases
     internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
     {
         // A missing lease gives the default expiry, whose shared id is 0.
-        var current = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
+        var current = Find(rows, id) is { } lease ? StoredExpiry(id, lease) : default;
         if (current.SharedId != expiry.SharedId)
         {
             return false;

@@ -25,14 +25,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// The stored deadline of a timed lease can be out of date. Say it is 10:05, with a TTL of five minutes, and a
 /// keep-alive arrives at 10:04. If that goes through the log, the lease is stored again with the deadline 10:09, and
 /// with a <c>SharedId</c>. If it stays in the leader's memory, the lease still says 10:05, but exists at 10:06.
-/// So there are two questions:
-/// <list type="bullet">
-/// <item>What is stored? <c>ExpiryOf(id, lease)</c> returns 10:05.</item>
-/// <item>
-/// What may the other sites be told? <c>ExpiryOf(id, lease, now)</c> and <c>ExpiryOf(rows, id)</c> return "never" at
-/// 10:06, because the real end is unknown.
-/// </item>
-/// </list>
+/// Then <see cref="StoredExpiry"/> returns 10:05, and <see cref="ExpiryToSend"/> returns "never", because the real end
+/// is unknown.
 /// </para>
 /// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
 /// </remarks>
@@ -45,7 +39,7 @@ public static partial class ExpiryLeases
     /// The expiry that is stored in a timed or a proxy lease, even if it is past. A client's lease stores none, so the
     /// result is "never"; see <see cref="OfClientLease"/>.
     /// </summary>
-    public static Expiry ExpiryOf(long id, LeaseRecord lease)
+    public static Expiry StoredExpiry(long id, LeaseRecord lease)
     {
         if (!lease.Implicit)
         {
@@ -62,9 +56,9 @@ public static partial class ExpiryLeases
     /// after its original deadline, its real deadline is unknown. The other sites then keep the row until its expiry
     /// arrives as a delete.
     /// </remarks>
-    public static Expiry ExpiryOf(long id, LeaseRecord lease, long now)
+    public static Expiry ExpiryToSend(long id, LeaseRecord lease, long now)
     {
-        var expiry = ExpiryOf(id, lease);
+        var expiry = StoredExpiry(id, lease);
         var hasKeepAlivesInLog = lease.SharedId != 0;
         return hasKeepAlivesInLog || expiry.Deadline > now ? expiry : default;
     }
@@ -82,7 +76,7 @@ public static partial class ExpiryLeases
     /// </remarks>
     internal static long TimeLeft(long id, LeaseRecord lease, long now)
     {
-        var expiry = ExpiryOf(id, lease);
+        var expiry = StoredExpiry(id, lease);
         if (expiry.IsOnClientLease)
         {
             // This is a proxy lease. Only the site of the client's lease knows when it ends.
@@ -100,11 +94,9 @@ public static partial class ExpiryLeases
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
         shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.LocalSiteName!, id, lease) : default;
 
-    /// <summary>
-    /// The expiry that is sent to the other sites with a row, by the id of its lease, which is 0 for none.
-    /// </summary>
-    internal static Expiry ExpiryOf(Overlay rows, long id) =>
-        Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
+    /// <summary>Looks up a lease, and returns its <see cref="ExpiryToSend"/>; never if there is none.</summary>
+    internal static Expiry FindExpiryToSend(Overlay rows, long id) =>
+        Find(rows, id) is { } lease ? ExpiryToSend(id, lease, rows.Time) : default;
 
     /// <summary>The expiry to record for a local write of a row.</summary>
     /// <param name="rows">The rows.</param>
@@ -119,7 +111,7 @@ public static partial class ExpiryLeases
             return OfLocalClientLease(rows, shared, id);
         }
 
-        var expiry = ExpiryOf(id, lease, rows.Time);
+        var expiry = ExpiryToSend(id, lease, rows.Time);
 
         // For an implicit lease, "never" means that it has outlived its stored deadline.
         var isPastDeadline = expiry.IsNever;
@@ -147,7 +139,7 @@ public static partial class ExpiryLeases
             return null;
         }
 
-        var overdue = ExpiryOf(id, lease);
+        var overdue = StoredExpiry(id, lease);
         return SharedRecord.ExpiriesOf(stored.Value.Span).Has(overdue) ? overdue : null;
     }
 
@@ -171,7 +163,7 @@ public static partial class ExpiryLeases
 
         foreach (var (id, created, lease) in LeaseRecord.All(view))
         {
-            var expiry = ExpiryOf(id, lease);
+            var expiry = StoredExpiry(id, lease);
             if (
                 expiry.IsTimed
                 && view.RowsOfLease(id).Any(row => HasDeadlineInRecord(view, shared, row, expiry.Deadline))

@@ -21,7 +21,7 @@ internal static partial class RowExpiry
             return false;
         }
 
-        var expiry = ExpiryLeases.ExpiryOf(id, lease);
+        var expiry = ExpiryLeases.StoredExpiry(id, lease);
         if (expiry.IsOnClientLease)
         {
             // This is a proxy lease. Only the site of the client's lease tracks its time.
@@ -51,7 +51,7 @@ internal static partial class RowExpiry
         {
             var id = leases.Min;
             leases.Remove(id);
-            var expiry = ExpiryLeases.ExpiryOf(rows, id);
+            var expiry = ExpiryLeases.FindExpiryToSend(rows, id);
             if (expiry.IsNever)
             {
                 // The lease has ended since, or its deadline is unknown.

@@ -181,7 +181,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         // Take only the incoming entries that are older than the local ones. An equal one would repeat a lookup, and a
         // newer one is a write that has not been here, and so can't have lost here.
         var olderRemoteEntries = remote.Seen.Origins.Where(entry =>
-            local.Seen.Has(Stamp.At(entry.Number + 1, entry.Origin))
+            HasLaterWrite(local.Seen, entry.Origin, entry.Number)
         );
         foreach (var (origin, time) in local.Seen.Origins.Concat(olderRemoteEntries))
         {
@@ -197,6 +197,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
         return LostVersionsOf(key, candidates);
     }
+
+    private static bool HasLaterWrite(VersionVector seen, ulong origin, long time) =>
+        seen.Has(Stamp.At(time + 1, origin));
 
     /// <summary>
     /// The last row of <c>$conflicts</c> whose key starts like those of this row's lost versions, which are ordered by

@@ -34,7 +34,7 @@ internal readonly partial struct RowMerge
 
         // The lease is either that of a put with a TTL, or a client's. So at most one of these two has an expiry. The
         // other is "never", which adds nothing.
-        var deadline = ExpiryLeases.ExpiryOf(rows, lease);
+        var deadline = ExpiryLeases.FindExpiryToSend(rows, lease);
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, lease);
         return stored.Expiries.With(newest.Stamp, deadline).WithRow(stored.Versions, clientLease);
     }
@@ -85,7 +85,8 @@ internal readonly partial struct RowMerge
 
         // Case 3. Another site's patch keeps the row's lease, so the merged row then names this very lease.
         var namesSameLease = expiryAfter == clientLease;
-        if (namesSameLease || (!expiryAfter.IsTimed && HasNothingFromOtherSites(local, result)))
+        var hasDeadline = expiryAfter.IsTimed;
+        if (namesSameLease || (!hasDeadline && HasNothingFromOtherSites(local, result)))
         {
             expiries = expiries.WithRow(result, clientLease);
             return true;

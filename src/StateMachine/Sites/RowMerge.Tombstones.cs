@@ -41,7 +41,7 @@ internal readonly partial struct RowMerge
         var forgotten = table.Forgotten(rows);
         return remote.Versions.Any(version => forgotten.Has(version.Stamp))
             ? RemoveDeletedVersions(remote, forgotten)
-            : AcceptNewRow(remote, forgotten);
+            : AcceptUndeletedRow(remote, forgotten);
     }
 
     /// <summary>Accepts a row none of whose versions was deleted here.</summary>
@@ -51,7 +51,7 @@ internal readonly partial struct RowMerge
     /// writes b1 under its new origin. Later it passes on a1 too. Unless the record of b1 includes the table's vector,
     /// a1 then looks like a new concurrent version, and returns.
     /// </remarks>
-    private RowVersions AcceptNewRow(RowVersions remote, VersionVector forgotten)
+    private RowVersions AcceptUndeletedRow(RowVersions remote, VersionVector forgotten)
     {
         // A restored site writes under a new origin, which no forgotten tombstone has seen.
         var mayBeFromRestoredSite =
@@ -77,10 +77,10 @@ internal readonly partial struct RowMerge
             Losses.Store(version);
         }
 
-        // The new record takes the place of the forgotten tombstone, so it includes the table's vector, for two
-        // reasons. First, that keeps other deleted versions of the row from returning. Second, it protects the lost
-        // versions. Suppose that b1 lost to a1 before the delete, and B now sends b1 again. Without a1 in its vector,
-        // the new record would seem to have replaced b1 before any conflict, and all sites would drop the lost b1.
+        // The new record takes the place of the forgotten tombstone, so it includes the table's vector:
+        // - That keeps other deleted versions of the row from returning.
+        // - It protects lost versions. Say b1 lost to a1 before the delete, and B now sends b1 again. A record that has
+        //   seen b1 but not a1 would seem to have replaced b1 before any conflict, so all sites would drop the lost b1.
         var seen = shared.UsesRulesV2 ? remote.Seen.With(forgotten) : remote.Seen;
         var remaining = RowVersions.Of(seen, remote.Versions.Where(version => !forgotten.Has(version.Stamp)));
         if (remaining.Newest is not null || deleted.Count == 0)

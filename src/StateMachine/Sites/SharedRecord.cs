@@ -31,7 +31,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// </summary>
     public const ulong Unstamped = ulong.MaxValue;
 
-    private const byte Format = 1;
+    private const byte PlainFormat = 1;
     private const byte FormatWithSender = 2;
     private const byte FormatWithExpiries = 3;
     private const byte FormatWithAgreed = 4;
@@ -108,7 +108,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
         else
         {
-            writer.U8(Format);
+            writer.U8(PlainFormat);
         }
 
         writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
@@ -160,8 +160,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     {
         var reader = new SpanReader(record.Span, "shared record");
         var format = reader.U8("format");
-        reader.Require(format is >= Format and <= FormatWithAgreed, "format is unknown");
-        _ = reader.Slice(format == Format ? 0u : sizeof(ulong), "sender");
+        reader.Require(format is >= PlainFormat and <= FormatWithAgreed, "format is unknown");
+        _ = reader.Slice(format == PlainFormat ? 0u : sizeof(ulong), "sender");
         var expiries = format >= FormatWithExpiries ? Expiries.Read(ref reader) : Expiries.None;
         var agreed = format == FormatWithAgreed ? ReadAgreed(ref reader) : [];
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();

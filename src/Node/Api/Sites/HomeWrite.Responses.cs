@@ -151,8 +151,9 @@ internal sealed partial class HomeWrite
     }
 
     /// <summary>
-    /// Whether the table's initial copy is complete, and the link still follows the table (otherwise <c>Here</c> is 0).
-    /// Until then the link's position says nothing about this table.
+    /// Whether the table's initial copy is complete, and the link still follows the table (otherwise <c>LocalBase</c>
+    /// is 0). Until then the link's position says nothing about this table.
     /// </summary>
-    private bool FollowsTable(SiteRow link) => link.Copied.Any(copy => copy.Table == _route.Table && copy.Here != 0);
+    private bool FollowsTable(SiteRow link) =>
+        link.Copied.Any(copy => copy.Table == _route.Table && copy.LocalBase != 0);
 }

@@ -32,8 +32,8 @@ internal sealed class TableJoin(string site, string table) : Write
         }
 
         // A table can be blocked only until it has first merged with another (its lineage is new). Version 1 of the
-        // merge rules, for which Rules is null, blocks none.
-        var canBeBlocked = localSite.Rules is not null && lineage.IsNew;
+        // merge rules, for which MergeRulesVersion is null, blocks none.
+        var canBeBlocked = localSite.MergeRulesVersion is not null && lineage.IsNew;
 
         // A mistyped name must not leave a permission for a later table.
         var existsSomewhere = found is not null || IsAdvertisedByAnySite(request, rows);

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -8,11 +9,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Name">Its name.</param>
 /// <param name="Definition">Its stored definition.</param>
 /// <param name="Revision">The revision of that definition.</param>
-/// <param name="Follows">
+/// <param name="CopiedRequesterBase">
 /// The base origin of the requesting site's sharing of the table, once the responding site has copied it; otherwise 0.
 /// So in a page from site B to A, it says which sharing of A the link at B is following.
 /// </param>
-internal sealed record AdvertisedTable(string Name, string Definition, long Revision, ulong Follows)
+internal sealed record AdvertisedTable(
+    string Name,
+    string Definition,
+    long Revision,
+    [property: JsonPropertyName("follows")] ulong CopiedRequesterBase
+)
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
 

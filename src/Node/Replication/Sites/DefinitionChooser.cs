@@ -51,7 +51,7 @@ internal sealed class DefinitionChooser(LocalSite local)
             return DefineMissingTable(remote, self);
         }
 
-        if (IsSettled(localTable, remote))
+        if (AreUnchangedSinceLastCheck(localTable, remote))
         {
             return null;
         }
@@ -64,7 +64,7 @@ internal sealed class DefinitionChooser(LocalSite local)
             throw new LinkException(LinkReason.Definition, advice);
         }
 
-        if (IsMistakeOfOldRelease(pair, localTable, head))
+        if (IsOwnerDroppedByMistake(pair, localTable, head))
         {
             return null;
         }
@@ -98,7 +98,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// Whether neither definition has changed since the two were last compared. <see cref="RemoteDefinitions"/> returns
     /// the same instance while a remote one is unchanged.
     /// </summary>
-    private bool IsSettled(Table localTable, TableDefinition remote) =>
+    private bool AreUnchangedSinceLastCheck(Table localTable, TableDefinition remote) =>
         _settled.TryGetValue(localTable.Name, out var settled)
         && settled.LocalRevision == localTable.Revision
         && ReferenceEquals(settled.Remote, remote);
@@ -141,7 +141,7 @@ internal sealed class DefinitionChooser(LocalSite local)
         }
 
         // The shapes differ, and the editions can't tell which is the later one.
-        if (pair.HaveSameEdition || MayBeCountedIndependently(pair, isJoining))
+        if (pair.HaveSameEdition || MayEditionsBeUnrelated(pair, isJoining))
         {
             return false;
         }
@@ -165,7 +165,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// the owner, so its edition 2 may be a change that B has never seen. A local table that is only now joining has
     /// also counted on its own. With one owner, there is only one count.
     /// </remarks>
-    private static bool MayBeCountedIndependently(DefinitionPair pair, bool isJoining)
+    private static bool MayEditionsBeUnrelated(DefinitionPair pair, bool isJoining)
     {
         var olderClaimsOwnership = pair.IsRemoteNewer
             ? pair.LocalOwner == pair.LocalSite
@@ -193,11 +193,10 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// B from [A, B, C]. If B runs release 0.2.0, it concludes that A has left, and advertises a newer edition with
     /// [B, C]. Site C can tell that this is wrong, because it still follows the table at A.
     /// </summary>
-    private bool IsMistakeOfOldRelease(DefinitionPair pair, Table localTable, PageHead head)
+    private bool IsOwnerDroppedByMistake(DefinitionPair pair, Table localTable, PageHead head)
     {
-        // The list head.Without has the tables that the site shares only with other sites. Every later release sends
-        // it, even if it is empty.
-        var runsOldestRelease = head.Without is null;
+        // Every release after 0.2.0 sends this list, even if it is empty.
+        var runsOldestRelease = head.SharedWithOthersOnly is null;
         var dropsOwner = pair.IsRemoteNewer && !pair.Remote.Sites.Contains(pair.LocalOwner);
         return runsOldestRelease && dropsOwner && IsFollowed(localTable, pair.LocalOwner);
     }

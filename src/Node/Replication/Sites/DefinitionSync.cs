@@ -110,8 +110,8 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // A copy connects two sharings, whose ids it records: copy.Here at this site, and copy.There at the other. The
-        // table is followed if both are still current. The second check needs the other site's definition.
+        // A copy connects two sharings, whose ids it records: copy.LocalBase at this site, and copy.RemoteBase at the
+        // other. The table is followed if both are still current. The second check needs the other site's definition.
         var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
 
         TableDefinition remote;
@@ -125,7 +125,7 @@ internal sealed class DefinitionSync(LocalSite local)
         }
 
         // Sharing.Base is the id of the current sharing.
-        var wasCopiedFromRemoteSharing = copy?.There == remote.Sharing.Base;
+        var wasCopiedFromRemoteSharing = copy?.RemoteBase == remote.Sharing.Base;
         if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
         {
             return (Table: null, Problem: null);
@@ -166,7 +166,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
     /// <summary>
     /// Records in the table's lineage that it merges with the other site's, and returns the table as it is afterwards.
-    /// Under version 1 of the merge rules, for which <c>Rules</c> is null, a site stores no lineages.
+    /// Under version 1 of the merge rules, for which <c>MergeRulesVersion</c> is null, a site stores no lineages.
     /// </summary>
     private ValueTask<LinkedTable> RecordMergeAsync(
         LinkedTable table,
@@ -174,16 +174,16 @@ internal sealed class DefinitionSync(LocalSite local)
         OwnSite self,
         CancellationToken stop
     ) =>
-        self.Rules is null
+        self.MergeRulesVersion is null
             ? ValueTask.FromResult(table)
             : _lineages.RecordMergeAsync(table, isFollowed, self.Name, stop);
 
     /// <summary>
-    /// Whether the local table still has the sharing into which a copy was made. <c>Here</c> is the id (base) of that
-    /// sharing, or 0 once the link has stopped following the table.
+    /// Whether the local table still has the sharing into which a copy was made. <c>LocalBase</c> is the id (base) of
+    /// that sharing, or 0 once the link has stopped following the table.
     /// </summary>
     private static bool WasCopiedIntoCurrentSharing(CopiedTable? copy, Table? localTable) =>
-        copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
+        copy is { LocalBase: not 0 } && copy.LocalBase == localTable?.Definition.Sharing.Base;
 
     /// <summary>Whether a fault only says that a definition does not fit, or needs a later release.</summary>
     private static bool ConcernsOneTable(LinkException fault) =>

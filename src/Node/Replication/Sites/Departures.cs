@@ -17,9 +17,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// has an entry for each table that was copied from there. Say A shares <c>orders</c> under the id A1 (the sharing's
 /// <c>Base</c>), and B under B1. Then A's entry is:
 /// <code>
-///                              Here  There  Silent
-/// while A follows the table    A1    B1     0
-/// while B is silent about it   0     B1     A1
+///                              LocalBase  RemoteBase  SilencedBase
+/// while A follows the table    A1         B1          0
+/// while B is silent about it   0          B1          A1
 /// </code>
 /// The entry is removed once the reason is known.
 /// </para>
@@ -64,7 +64,8 @@ internal sealed class Departures(LocalSite local)
     /// The error for a table that a site has stopped sending without a reason; null if there is none.
     /// </summary>
     public static LinkException? FindSilentTableError(SiteRow site, PageHead head) =>
-        site.Copied.FirstOrDefault(copy => copy.Silent != 0 && !IsAdvertised(head, copy.Table)) is { Table: var table }
+        site.Copied.FirstOrDefault(copy => copy.SilencedBase != 0 && !IsAdvertised(head, copy.Table))
+            is { Table: var table }
             ? new LinkException(
                 LinkReason.Definition,
                 $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
@@ -93,7 +94,7 @@ internal sealed class Departures(LocalSite local)
             table.Definition,
             self.Name,
             site.Name,
-            remoteBase: copy.There,
+            remoteBase: copy.RemoteBase,
             head,
             AreOthersSilent(table, self, site)
         );
@@ -124,8 +125,7 @@ internal sealed class Departures(LocalSite local)
         bool areOthersSilent
     )
     {
-        // The head's list Without has the tables that the other site still shares, but not with this one.
-        if (head.Without is not { } sharedWithOthersOnly)
+        if (head.SharedWithOthersOnly is not { } sharedWithOthersOnly)
         {
             return DefinitionAfterDepartureOfOldRelease(current, self, remoteSite, areOthersSilent);
         }
@@ -177,7 +177,7 @@ internal sealed class Departures(LocalSite local)
             return null;
         }
 
-        var isOfCurrentSharing = copy.Here == table.Definition.Sharing.Base || IsSilent(copy, table);
+        var isOfCurrentSharing = copy.LocalBase == table.Definition.Sharing.Base || IsSilent(copy, table);
         return isOfCurrentSharing && table.Definition.Sites.Contains(site.Name) ? table : null;
     }
 
@@ -186,16 +186,15 @@ internal sealed class Departures(LocalSite local)
 
     /// <summary>Whether the entry was silenced under the table's current sharing.</summary>
     private static bool IsSilent(CopiedTable copy, Table table) =>
-        copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
+        copy.SilencedBase != 0 && copy.SilencedBase == table.Definition.Sharing.Base;
 
     /// <summary>
     /// Removes the other site from the tables that it left before this site had copied them. Such a table has no entry
-    /// in <c>Copied</c>, so only the head's list <c>Left</c> reveals the departure. Each entry of that list has a
-    /// table's name, and the base origin of the local sharing that the other site had copied.
+    /// in <c>Copied</c>, so only the head's <c>LeftTables</c> reveals the departure.
     /// </summary>
     private async Task HandleLeftBeforeCopyAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
-        foreach (var left in head.Left ?? [])
+        foreach (var left in head.LeftTables ?? [])
         {
             // The name comes from another cluster, so it is validated before it is looked up.
             if (!TableNames.IsValid(left.Name) || local.FindTable(left.Name) is not { } table)
@@ -210,7 +209,7 @@ internal sealed class Departures(LocalSite local)
             }
 
             var current = table.Definition;
-            var isAboutCurrentSharing = current.Sharing.Base == left.Base && current.Sites.Contains(site.Name);
+            var isAboutCurrentSharing = current.Sharing.Base == left.RequesterBase && current.Sites.Contains(site.Name);
 
             // Confirmed is the local revision up to which the other site has the changes. If it lacks the current
             // definition, its report may be out of date, because that definition may have added it again.
@@ -236,7 +235,7 @@ internal sealed class Departures(LocalSite local)
     {
         var left = site
             .Copied.Where(copy => !shared.Contains(copy.Table))
-            .Select(static copy => new LeftTable(copy.Table, copy.There))
+            .Select(static copy => new LeftTable(copy.Table, copy.RemoteBase))
             .ToImmutableArray();
         return left.IsEmpty ? null : left;
     }

@@ -28,8 +28,8 @@ internal static class EarlyExpiries
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
-        // Rules is null under version 1 of the merge rules, which replicates no deadlines.
-        if (local.Rules is null)
+        // MergeRulesVersion is null under version 1 of the merge rules, which replicates no deadlines.
+        if (local.MergeRulesVersion is null)
         {
             return Task.CompletedTask;
         }
@@ -82,7 +82,7 @@ internal static class EarlyExpiries
         // A revoked lease leaves the same tombstone as an expired one, so the time must tell them apart. With an
         // original deadline of 10:05:00, a tombstone at 10:04:59 or later is an expiry, because the other site's clock
         // may be a second ahead. One at 10:02 means that a client there has revoked the lease, and the row must go.
-        var originalDeadline = ExpiryLeases.ExpiryOf(id, lease).Deadline;
+        var originalDeadline = ExpiryLeases.StoredExpiry(id, lease).Deadline;
         var isExpiry = originalDeadline <= local.Now + UsualClockOffset;
         return isExpiry ? id : 0;
     }

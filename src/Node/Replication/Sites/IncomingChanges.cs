@@ -74,8 +74,8 @@ internal static partial class IncomingChanges
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
         // The other site sends that vector in the head of the copy's first page, encoded as a record. Version 1 of the
-        // merge rules (Rules is null) has no such change.
-        if (firstPageHead.Forgotten is not { } encoded || local.Rules is null)
+        // merge rules (MergeRulesVersion is null) has no such change.
+        if (firstPageHead.Forgotten is not { } encoded || local.MergeRulesVersion is null)
         {
             return null;
         }

@@ -54,7 +54,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// Whether this site still applies version 1 of the merge rules, as older releases do. It has no deadlines,
     /// and does not know the kind of change <c>JustLost</c>.
     /// </summary>
-    private bool UsesFirstRules => self.Rules is null;
+    private bool UsesFirstRules => self.MergeRulesVersion is null;
 
     /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
     public bool Follows(string table) => _followedTables.ContainsKey(table);
@@ -107,7 +107,8 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// <summary>Validates a change of a row, and buffers it unless this site is known to have it.</summary>
     private void BufferIfNew(IRowReader rows, Table table, SiteChange change, long now, HashSet<long> leasesToRenew)
     {
-        // A shortcut for large rows, which compares their bytes without decoding them.
+        // A shortcut for large rows that are merged by columns, which compares their bytes without decoding them. A
+        // table with homes has no such rows, so this never skips setting MayUnblockForwardedWrite.
         if (IncomingChanges.IsStoredAlready(rows, table, change))
         {
             return;
@@ -134,7 +135,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         HashSet<long> leasesToRenew
     )
     {
-        Chunks.Add(rows, MarkIfLost(change), record);
+        Chunks.Add(rows, MarkLostAsFromLog(change), record);
         _writtenTables[table.Name] = table;
 
         // The lease of the row, if this change expires it although it was kept alive here; 0 for none.
@@ -146,10 +147,10 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     }
 
     /// <summary>
-    /// Gives a lost version (one that a conflict has discarded) the kind <c>JustLost</c>, which tells the merge that it
-    /// comes from the other site's log, and not from a table copy. The merge skips such a version if the local row has
-    /// already replaced it. Otherwise a version that was dropped here would return.
+    /// Another site sends each version that a conflict has discarded as <c>Lost</c>, from its log and in a table copy
+    /// alike. This page is from its log, and changing the kind to <c>JustLost</c> tells the merge so. The merge then
+    /// skips the version if the local row has already replaced it, so that one which was dropped here does not return.
     /// </summary>
-    private SiteChange MarkIfLost(SiteChange change) =>
+    private SiteChange MarkLostAsFromLog(SiteChange change) =>
         change.Kind == SiteChangeKind.Lost && !UsesFirstRules ? change with { Kind = SiteChangeKind.JustLost } : change;
 }

@@ -20,6 +20,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="local">This cluster.</param>
 internal sealed class LineageTracker(LocalSite local)
 {
+    /// <summary>Takes the place of a base when no sharing was copied.</summary>
+    private const ulong NoCopy = 0;
+
     private readonly TableAdmission _admission = new(local);
 
     /// <summary>
@@ -61,10 +64,8 @@ internal sealed class LineageTracker(LocalSite local)
         );
         var remoteLineage = TableLineage.OfSharing(advertised.Lineage, remoteDefinition.Sharing);
 
-        // Which of the other site's sharings this site has copied; 0 for none. The record of a copy has the bases of
-        // the local sharing (Here) and of the remote one (There). A copy into an earlier local sharing does not count.
-        var copiedRemoteBase = copy?.Here == localLineage.Base ? copy.There : 0;
-        if (WhyKeptApart(advertised, localLineage, remoteLineage, copiedRemoteBase) is { } rejection)
+        var copiedRemoteBase = RemoteBaseCopiedInto(localLineage.Base, copy);
+        if (FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase) is { } rejection)
         {
             return (rejection, IsJoining: false);
         }
@@ -110,7 +111,10 @@ internal sealed class LineageTracker(LocalSite local)
 
         // Check again, because the link to a third site may have changed the lineage since Check read it. The reason
         // Starting makes the link retry without reporting a fault, and Check then decides with the record of the copy.
-        if (!isFollowed && WhyKeptApart(advertised, localLineage, remoteLineage, copiedRemoteBase: 0) is not null)
+        if (
+            !isFollowed
+            && FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase: NoCopy) is not null
+        )
         {
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
@@ -181,19 +185,18 @@ internal sealed class LineageTracker(LocalSite local)
     }
 
     /// <summary>
-    /// Why two tables must stay apart; null if they may merge. <c>copiedRemoteBase</c> is the other site's sharing that
-    /// this site has copied; 0 for none.
+    /// The other site's sharing that this site has copied into its current one, <paramref name="localBase"/>. It is
+    /// <see cref="NoCopy"/> if there is no copy, or only one into an earlier local sharing.
     /// </summary>
-    /// <remarks>
-    /// A site that has left a table stays out until the table's owner adds it again. Example: this site ends its
-    /// sharing A1 of a table that it had with B, and later shares a table of that name as A2. <c>HasLeft</c> is then
-    /// true until two signs show that it was added again:
-    /// <list type="bullet">
-    /// <item>The edition of B's definition has risen by two: once to remove this site, and once to add it.</item>
-    /// <item>B has noticed the departure: the sharing that it has copied (<c>copiedByOther</c>) is no longer A1.</item>
-    /// </list>
-    /// </remarks>
-    private static string? WhyKeptApart(
+    private static ulong RemoteBaseCopiedInto(ulong localBase, CopiedTable? copy) =>
+        copy is not null && copy.LocalBase == localBase ? copy.RemoteBase : NoCopy;
+
+    /// <summary>Why two tables must stay apart; null if they may merge.</summary>
+    /// <param name="advertised">What the other site advertises about its table.</param>
+    /// <param name="localLineage">The lineage at this site.</param>
+    /// <param name="remoteLineage">The lineage at the other site.</param>
+    /// <param name="copiedRemoteBase">The other site's sharing that this site has copied.</param>
+    private static string? FindReasonToStayApart(
         AdvertisedTable advertised,
         TableLineage localLineage,
         TableLineage remoteLineage,
@@ -205,16 +208,16 @@ internal sealed class LineageTracker(LocalSite local)
             return null;
         }
 
-        // This site has left the other's table, and was not added again. Follows is the local sharing that the other
-        // site has copied: A1 in the example.
-        var copiedLocalBase = advertised.Follows;
-        if (localLineage.HasLeft(remoteLineage, copiedByOther: copiedLocalBase))
+        // A site that has left a table stays out until the owner has added it again. One sign of that is which of its
+        // sharings the opposite site has copied. This site is the requester of the page that advertises the table.
+        var hasThisSiteLeft = localLineage.HasLeft(remoteLineage, copiedByOther: advertised.CopiedRequesterBase);
+        if (hasThisSiteLeft)
         {
             return ShareAdvice.OfLeftHere(advertised.Name);
         }
 
-        // The same with the roles swapped: the other site has left the local table.
-        if (remoteLineage.HasLeft(localLineage, copiedByOther: copiedRemoteBase))
+        var hasRemoteSiteLeft = remoteLineage.HasLeft(localLineage, copiedByOther: copiedRemoteBase);
+        if (hasRemoteSiteLeft)
         {
             return ShareAdvice.OfLeftThere(advertised.Name);
         }

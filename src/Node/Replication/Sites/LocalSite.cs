@@ -64,12 +64,12 @@ internal sealed partial record LocalSite(
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 
     /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
-    public int? Rules
+    public int? MergeRulesVersion
     {
         get
         {
             using var rows = Store.Read();
-            return OwnSite.Read(rows)?.Rules;
+            return OwnSite.Read(rows)?.MergeRulesVersion;
         }
     }
 
@@ -124,7 +124,11 @@ internal sealed partial record LocalSite(
     {
         using var rows = Store.Read();
         var format = rules > RulesWithDeadlines ? FormatOfRulesWithLeases : FormatOfRulesWithDeadlines;
-        return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToConditionalWrite(rows), format, stop);
+        return ProposeAsync(
+            (OwnSite.Read(rows)! with { MergeRulesVersion = rules }).ToConditionalWrite(rows),
+            format,
+            stop
+        );
     }
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
@@ -140,7 +144,7 @@ internal sealed partial record LocalSite(
     /// So every entry then gets a format that they can't apply.
     /// </summary>
     private byte RaiseForMergeRules(byte format) =>
-        Rules is null ? format : Math.Max(format, FormatOfRulesWithDeadlines);
+        MergeRulesVersion is null ? format : Math.Max(format, FormatOfRulesWithDeadlines);
 
     /// <summary>
     /// Only changes of rows are checked. An entry that only stores a position or a name needs almost no space. It must

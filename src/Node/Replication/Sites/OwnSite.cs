@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -26,7 +27,8 @@ internal sealed record OwnSite(
     /// <remarks>
     /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
     /// </remarks>
-    public int? Rules { get; init; }
+    [JsonPropertyName("rules")]
+    public int? MergeRulesVersion { get; init; }
 
     /// <summary>
     /// The id that temporarily stamps its writes after a restart (see <see cref="SpareOrigin"/>); null while

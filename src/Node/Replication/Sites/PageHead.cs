@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -52,7 +53,8 @@ internal sealed record PageHead(
     /// The requesting site's transaction at the revision <see cref="Confirmed"/>; null if not reported. If the
     /// requesting site now has another one there, it was rolled back itself.
     /// </summary>
-    public HistoryMark? Mark { get; init; }
+    [JsonPropertyName("mark")]
+    public HistoryMark? ConfirmedMark { get; init; }
 
     /// <summary>
     /// Whether the request carried an id that the requesting site had already replaced, which shows that it was rolled
@@ -86,14 +88,16 @@ internal sealed record PageHead(
     /// <see cref="Tables"/>, this tells why. If the table is here, the requesting site was removed from it. If not, the
     /// responding site has left it. Null from a site of version 0.2.0, which does not report them.
     /// </summary>
-    public ImmutableArray<OtherSharing>? Without { get; init; }
+    [JsonPropertyName("without")]
+    public ImmutableArray<OtherSharing>? SharedWithOthersOnly { get; init; }
 
     /// <summary>
     /// The tables that it has copied from the requesting site, and no longer shares; null for none. For example, B
     /// copies <c>orders</c> from A, and leaves it before A has copied it from B. A notices a table that disappears from
     /// <see cref="Tables"/> only if it has copied that table, so it needs this list to learn that B has left.
     /// </summary>
-    public ImmutableArray<LeftTable>? Left { get; init; }
+    [JsonPropertyName("left")]
+    public ImmutableArray<LeftTable>? LeftTables { get; init; }
 
     /// <summary>
     /// The id of its list of tables, for <see cref="TableLists"/>; null when the requesting site caches none.
@@ -120,5 +124,5 @@ internal sealed record OtherSharing(ulong Base, long Edition);
 
 /// <summary>A table that a site has left.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Base">The id (base origin) of its sharing at the requesting site.</param>
-internal sealed record LeftTable(string Name, ulong Base);
+/// <param name="RequesterBase">The id (base origin) of its sharing at the requesting site.</param>
+internal sealed record LeftTable(string Name, [property: JsonPropertyName("base")] ulong RequesterBase);

@@ -61,8 +61,8 @@ internal static class SharedLeases
     {
         var revision = rows.Position.Revision;
 
-        // Rules is null under version 1 of the merge rules, which replicates no deadlines.
-        if (OwnSite.Read(rows)?.Rules is null)
+        // MergeRulesVersion is null under version 1 of the merge rules, which replicates no deadlines.
+        if (OwnSite.Read(rows)?.MergeRulesVersion is null)
         {
             return false;
         }

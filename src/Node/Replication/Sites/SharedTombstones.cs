@@ -97,11 +97,13 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>
     /// A site's confirmation counts only if it has copied the current sharing of the table. Otherwise its link has
-    /// passed those revisions without applying the table's changes. <c>Follows</c> is the id of the sharing that it has
-    /// copied, and <c>Base</c> the id of the current one.
+    /// passed those revisions without applying the table's changes. <c>CopiedRequesterBase</c> is the id of the sharing
+    /// that it has copied, and <c>Base</c> the id of the current one.
     /// </summary>
     private static bool FollowsCurrentSharing(PageHead head, Table table) =>
-        head.Tables.Any(remote => remote.Name == table.Name && remote.Follows == table.Definition.Sharing.Base);
+        head.Tables.Any(remote =>
+            remote.Name == table.Name && remote.CopiedRequesterBase == table.Definition.Sharing.Base
+        );
 
     /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
     /// <returns>The remaining keys; null for none.</returns>

@@ -133,10 +133,10 @@ internal static class SharingChange
     /// <summary>
     /// Whether the cluster could still be downgraded to release 0.2.0, which can't read merge rules in an unshared
     /// table. Keeping the rules would end that, so the caller drops them. It can be downgraded while it has no device,
-    /// and still uses the first version of the logic that merges rows (for which <c>Rules</c> is null).
+    /// and still uses the first version of the logic that merges rows (for which <c>MergeRulesVersion</c> is null).
     /// </summary>
     private static bool WouldRulesPreventDowngrade(IRowReader rows) =>
-        OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
+        OwnSite.Read(rows)?.MergeRulesVersion is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
 
     /// <summary>
     /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.

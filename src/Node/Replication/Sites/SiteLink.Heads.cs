@@ -126,8 +126,8 @@ internal sealed partial class SiteLink
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
     {
-        // Rules is null for version 1. A site of release 0.2.0 accepts only the first page format.
-        var currentRules = self.Rules ?? 1;
+        // MergeRulesVersion is null for version 1. A site of release 0.2.0 accepts only the first page format.
+        var currentRules = self.MergeRulesVersion ?? 1;
         var sharesWithLaterRelease = storedOther.Format >= PageFormats.Second && !head.Tables.IsEmpty;
         return self.Format > currentRules && sharesWithLaterRelease;
     }

@@ -47,30 +47,30 @@ internal sealed partial class SitePageBuilder
     /// <param name="rows">A read view.</param>
     /// <param name="definitions">Finds tables.</param>
     /// <param name="self">This cluster.</param>
-    /// <param name="site">The local row about the requesting site: how far this site has replicated that one.</param>
+    /// <param name="requester">The local row about the requesting site: how far this site has replicated it.</param>
     /// <param name="requesterId">The id that the requesting site has sent with its request.</param>
     /// <param name="clock">The cluster's clock.</param>
     public SitePageBuilder(
         IRowReader rows,
         Definitions definitions,
         OwnSite self,
-        SiteRow site,
+        SiteRow requester,
         ulong requesterId,
         TimeProvider clock
     )
     {
         _rows = rows;
         _requesterId = requesterId;
-        var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
+        var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(requester.Name));
         var sharedWithRequester = shared[true];
         var sharedWithOthersOnly = shared[false];
         _tables = sharedWithRequester.ToDictionary(static table => table.Name, StringComparer.Ordinal);
 
         // A requesting site with a new id was restored, and the stored position refers to its old history. So the head
         // confirms none of its revisions, and reports no table as copied.
-        var hasNewId = site.Id != requesterId;
-        var progress = hasNewId ? site with { Position = 0, Copied = [], Mark = null } : site;
-        _head = BuildHead(self, progress, sharedWithOthersOnly, clock);
+        var hasNewId = requester.Id != requesterId;
+        var pulled = hasNewId ? requester with { Position = 0, Copied = [], Mark = null } : requester;
+        _head = BuildHead(self, pulled, sharedWithOthersOnly, clock);
     }
 
     /// <summary>
@@ -100,45 +100,52 @@ internal sealed partial class SitePageBuilder
             .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
             .Where(static table => !table.Definition.Sites.IsEmpty);
 
-    /// <summary>
-    /// The part of the head that does not depend on which changes the page has. Most of it reports on the opposite
-    /// direction: how far this site's own link has replicated the requesting site.
-    /// </summary>
-    private PageHead BuildHead(OwnSite self, SiteRow site, IEnumerable<Table> sharedWithOthersOnly, TimeProvider clock)
+    /// <summary>The part of the head that does not depend on which changes the page has.</summary>
+    /// <param name="self">This site.</param>
+    /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
+    /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
+    /// <param name="clock">The cluster's clock.</param>
+    private PageHead BuildHead(
+        OwnSite self,
+        SiteRow pulled,
+        IEnumerable<Table> sharedWithOthersOnly,
+        TimeProvider clock
+    )
     {
-        // Each initial copy has connected two sharings of a table. Here is the base origin (the id) of this site's
-        // sharing, and There that of the requesting site's.
-        var remoteBases = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
+        var remoteBases = pulled.Copied.ToDictionary(
+            static copy => (copy.Table, copy.LocalBase),
+            static copy => copy.RemoteBase
+        );
         var lineageOf = TableLineage.TextsOf(_rows, _tables.Count);
+
+        // A mark identifies the requester's transaction at one revision. That of any other revision is of no use.
+        var confirmedMark = pulled.Mark?.Revision == pulled.Position ? pulled.Mark : null;
         return new PageHead(
             Site: self,
             Version: Product.Version,
             Clock: Now(clock),
             Time: _rows.Position.Time,
             Revision: _rows.Position.Revision,
-            Confirmed: site.Position,
+            Confirmed: pulled.Position,
             Tables: AdvertiseTables(remoteBases, lineageOf)
         )
         {
-            // These two let the requesting site detect that it was rolled back. Mark has the time of its transaction at
-            // the confirmed revision, so a stored mark of another revision is left out. IsIdRetired says that it uses
-            // an id which it had already replaced.
-            Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
-            IsIdRetired = site.HasRetired(_requesterId),
+            // By these two, the requester detects that it was rolled back.
+            ConfirmedMark = confirmedMark,
+            IsIdRetired = pulled.HasRetired(_requesterId),
             // The number of the last comparison that this site has started, and what the last finished one found.
-            Round = site.Round,
-            Compared = site.Compared,
-            // These two tell the requesting site why a table is missing from Tables. Without has the tables that this
-            // site shares with other sites only, and Left those that it has copied and no longer shares at all.
-            Without =
+            Round = pulled.Round,
+            Compared = pulled.Compared,
+            // These two tell the requester why a table is missing from Tables.
+            SharedWithOthersOnly =
             [
                 .. sharedWithOthersOnly.Select(static table => new OtherSharing(
                     table.Definition.Sharing.Base,
                     table.Definition.Sharing.Edition
                 )),
             ],
-            Left = Departures.FindLeft(
-                site,
+            LeftTables = Departures.FindLeft(
+                pulled,
                 [.. _tables.Keys, .. sharedWithOthersOnly.Select(static table => table.Name)]
             ),
         };
@@ -162,7 +169,7 @@ internal sealed partial class SitePageBuilder
                 AdvertisedTable.TextOf(table.Definition),
                 table.Revision,
                 // Which of the requesting site's sharings this site is replicating; 0 until it has copied one.
-                Follows: remoteBases.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
+                CopiedRequesterBase: remoteBases.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
             )
             {
                 Lineage = lineageOf(table.Name),
@@ -238,13 +245,16 @@ internal sealed partial class SitePageBuilder
             return record;
         }
 
-        // The lease is either a put's TTL, or one that a client has created. Both cases are tried in turn: the one that
-        // does not apply gives the expiry "never", and adding that changes nothing.
         var lease = LeaseRecord.Read(stored.Value.Span);
-        var deadlineOfTtl = ExpiryLeases.ExpiryOf(row.Lease, lease, now: _head.Clock);
-        var expiries = record.Expiries.With(record.Versions.Newest!.Stamp, deadlineOfTtl);
+        var expiries = record.Expiries;
         var replicatesClientLeases = self.Format >= PageFormats.Third;
-        if (replicatesClientLeases)
+        if (lease.Implicit)
+        {
+            // The server has created the lease, as for a put with a TTL.
+            var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: _head.Clock);
+            expiries = expiries.With(record.Versions.Newest!.Stamp, deadline);
+        }
+        else if (replicatesClientLeases)
         {
             var endOfClientLease = ExpiryLeases.OfClientLease(self.Name, row.Lease, lease);
             expiries = expiries.WithRow(record.Versions, endOfClientLease);

@@ -27,8 +27,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <param name="self">This site's identity when it sent the request.</param>
     /// <param name="head">
     /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
-    /// and <c>Mark</c> has the time of that transaction. <c>IsIdRetired</c> says that it has seen this site replace the
-    /// id in the request; an older release sends null.
+    /// and <c>ConfirmedMark</c> has the time of that transaction. <c>IsIdRetired</c> says that it has seen this site
+    /// replace the id in the request; an older release sends null.
     /// </param>
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>Whether it was rolled back.</returns>
@@ -36,10 +36,10 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     public async ValueTask<bool> TakeNewIdIfRolledBackAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
         // Most pages repeat the confirmation of the one before, which need not be checked again.
-        var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.Mark);
+        var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.ConfirmedMark);
         if (isAlreadyChecked || !ShowsLostTransaction(head))
         {
-            _lastChecked = (head.Confirmed, head.Mark);
+            _lastChecked = (head.Confirmed, head.ConfirmedMark);
             return false;
         }
 
@@ -100,6 +100,6 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         }
 
         // The revision exists, but with another time: this site has written it again since the rollback.
-        return head.Mark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision));
+        return head.ConfirmedMark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision));
     }
 }

@@ -116,10 +116,10 @@ internal sealed record SiteRow(
 
     /// <summary>
     /// Whether a table's initial copy from that site is complete. A copy no longer counts if the table was unshared and
-    /// shared again since. <c>Here</c> is the id of the local sharing at the time of the copy, and <c>Base</c> the id
-    /// of the current one.
+    /// shared again since. <c>LocalBase</c> is the id of the local sharing at the time of the copy, and <c>Base</c> the
+    /// id of the current one.
     /// </summary>
-    public bool HasCopyOf(Table table) => Copied.Any(copy => copy.Here == table.Definition.Sharing.Base);
+    public bool HasCopyOf(Table table) => Copied.Any(copy => copy.LocalBase == table.Definition.Sharing.Base);
 
     /// <summary>Whether the site has used this id earlier, and has since replaced it.</summary>
     public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;

@@ -16,10 +16,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// It decides by each table's <see cref="TableLineage"/>. A sharing is one period in which one site shares the table,
 /// and has an id. In the example, A and B first shared under the ids A1 and B1, and B now starts B2. B's lineage has:
 /// <code>
-/// Base     B2       its current sharing
-/// Merged   (empty)  the sharings that it has merged with since; while there are none, the table IsNew
-/// Left     A1, B1   the sharings that it had merged with before it left
-/// MayJoin  false    the operator's override
+/// Base            B2       its current sharing
+/// Merged          (empty)  the sharings that it has merged with since; while there are none, the table IsNew
+/// FormerSharings  A1, B1   the sharings that it had merged with before it left
+/// MayJoin         false    the operator's override
 /// </code>
 /// A's lineage still has A1 and B1 in <c>Merged</c>.
 /// </para>
@@ -38,9 +38,9 @@ internal sealed class TableAdmission(LocalSite local)
             return null;
         }
 
-        // Follows is the id of the local sharing that the other site has copied; 0 for none. If it is the current one
-        // (Base), the two tables are joined already, and blocking would come too late.
-        var isAlreadyCopied = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.LocalLineage.Base;
+        // If the other site has copied the current local sharing, the tables are joined, and blocking comes too late.
+        var copiedLocalBase = pair.Advertised.CopiedRequesterBase;
+        var isAlreadyCopied = copiedLocalBase != 0 && copiedLocalBase == pair.LocalLineage.Base;
         if (isAlreadyCopied)
         {
             return null;
@@ -49,12 +49,12 @@ internal sealed class TableAdmission(LocalSite local)
         // A site that has no shared table of this name only copies the other one, so no two sets of rows meet.
         if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
         {
-            return RejectIfPossiblyDropped(pair, self);
+            return RejectIfOfferMayBeStale(pair, self);
         }
 
         return RejectOldLocalRows(pair, localDefinition, self)
             ?? RejectOldRemoteRows(pair)
-            ?? RejectIfPossiblyDropped(pair, self);
+            ?? RejectIfOfferMayBeStale(pair, self);
     }
 
     // Whether a site has started a sharing. The upper 32 bits of a sharing's id are the hash of its site's name.
@@ -89,9 +89,9 @@ internal sealed class TableAdmission(LocalSite local)
             return null;
         }
 
-        // Version 1 of the merge rules (Rules is null) stores no lineages. A table would look new for ever, and the
-        // wait would never end.
-        return local.Rules is null ? null : ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite);
+        // Version 1 of the merge rules (null) stores no lineages, so a table would look new, and wait, for ever.
+        var storesLineages = local.MergeRulesVersion is not null;
+        return storesLineages ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite) : null;
     }
 
     /// <summary>
@@ -106,8 +106,10 @@ internal sealed class TableAdmission(LocalSite local)
             return false;
         }
 
-        var remembersEarlierSharing = !lineage.Left.IsEmpty;
-        var sharingsKnownToOther = otherLineage.Merged.Concat(otherLineage.Left.Select(static left => left.Base));
+        var remembersEarlierSharing = !lineage.FormerSharings.IsEmpty;
+        var sharingsKnownToOther = otherLineage.Merged.Concat(
+            otherLineage.FormerSharings.Select(static former => former.Base)
+        );
         return remembersEarlierSharing || sharingsKnownToOther.Any(sharing => IsOfSite(sharing, site));
     }
 
@@ -117,7 +119,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// <c>orders</c>, this site can't tell which one is current, and joins neither. If C has not responded yet, this
     /// site waits for it only if this cluster replaces a lost one.
     /// </summary>
-    private string? RejectIfPossiblyDropped(TablePair pair, string self)
+    private string? RejectIfOfferMayBeStale(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
         // MayJoin is the operator's override.
@@ -147,7 +149,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// it. That site was then an earlier cluster, which this one replaces.
     /// </summary>
     private static bool ReplacesLostSite(TablePair pair, string self) =>
-        pair.LocalLineage.Left.IsEmpty && pair.RemoteLineage.Merged.Any(sharing => IsOfSite(sharing, self));
+        pair.LocalLineage.FormerSharings.IsEmpty && pair.RemoteLineage.Merged.Any(sharing => IsOfSite(sharing, self));
 
     /// <summary>Whether a third site has a different table of that name, which this site could join instead.</summary>
     private static bool IsCompetingTable(TablePair pair, AdvertisedTable thirdTable)
@@ -160,7 +162,7 @@ internal sealed class TableAdmission(LocalSite local)
             return false;
         }
 
-        if (pair.LocalLineage.HasLeft(third, thirdTable.Follows))
+        if (pair.LocalLineage.HasLeft(third, thirdTable.CopiedRequesterBase))
         {
             // This site has left the third table, and was not added to it again. So it could not join that one.
             return false;

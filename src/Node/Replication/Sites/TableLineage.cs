@@ -18,8 +18,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>
 /// Example: site A shares <c>orders</c> under the base origin A1, and B copies it under B1. Both now have A1 and B1 in
 /// <c>Merged</c>. Then A drops the table, and shares a new <c>orders</c> under A2. Its lineage has the <c>Base</c> A2,
-/// nothing in <c>Merged</c>, and A1 and B1 in <c>Left</c>. If B still offers the old table, A finds B1 in
-/// <c>Left</c>, and keeps the two tables apart.
+/// nothing in <c>Merged</c>, and A1 and B1 in <c>FormerSharings</c>. If B still offers the old table, A finds B1 in
+/// <c>FormerSharings</c>, and keeps the two tables apart.
 /// </remarks>
 /// <param name="Base">The base origin of the site's own sharing, which this lineage describes.</param>
 /// <param name="Edition">
@@ -28,7 +28,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Merged">
 /// The base origins of all sharings whose rows may be in the table; empty until it first merges with one.
 /// </param>
-/// <param name="Left">
+/// <param name="FormerSharings">
 /// The sharings of the tables of this name that the site has left. When it starts a new sharing, the entries of
 /// <c>Merged</c> move here, each with the last edition that the site had recorded for the old table.
 /// </param>
@@ -36,7 +36,7 @@ internal sealed record TableLineage(
     ulong Base,
     long Edition,
     ImmutableArray<ulong> Merged,
-    ImmutableArray<OtherSharing> Left
+    [property: JsonPropertyName("left")] ImmutableArray<OtherSharing> FormerSharings
 )
 {
     /// <summary>
@@ -90,7 +90,7 @@ internal sealed record TableLineage(
 
     /// <summary>
     /// Builds the lineage of a table's current sharing from its stored text. If the text describes an earlier sharing,
-    /// the result is a new lineage, which has that sharing's <c>Merged</c> in its <c>Left</c>.
+    /// the result is a new lineage, which has that sharing's <c>Merged</c> in its <c>FormerSharings</c>.
     /// </summary>
     /// <exception cref="JsonException">The text is no such row.</exception>
     public static TableLineage OfSharing(string? text, TableSharing sharing)
@@ -103,14 +103,14 @@ internal sealed record TableLineage(
 
         if (stored is null)
         {
-            return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: []);
+            return new TableLineage(sharing.Base, sharing.Edition, Merged: [], FormerSharings: []);
         }
 
         // The stored lineage is of an earlier sharing, so the site has left all that it had merged with then. If the
         // list gets too long, the oldest entries go.
         var newlyLeft = stored.Merged.Select(merged => new OtherSharing(merged, stored.Edition));
-        var left = stored.Left.Concat(newlyLeft).TakeLast(MaxOrigins);
-        return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: [.. left]);
+        var left = stored.FormerSharings.Concat(newlyLeft).TakeLast(MaxOrigins);
+        return new TableLineage(sharing.Base, sharing.Edition, Merged: [], FormerSharings: [.. left]);
     }
 
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
@@ -121,7 +121,7 @@ internal sealed record TableLineage(
     /// stays true after the site was added again.
     /// </summary>
     public bool WasPartOf(TableLineage other) =>
-        Left.Select(static left => left.Base).Intersect(other.Sharings()).Any();
+        FormerSharings.Select(static former => former.Base).Intersect(other.Sharings()).Any();
 
     /// <summary>Whether this site has left the other's table, and was not added again.</summary>
     /// <param name="other">The table at the other site.</param>
@@ -129,18 +129,21 @@ internal sealed record TableLineage(
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>
     /// <remarks>
-    /// No message says that a site was added again, so that is inferred from two signs. Example: B leaves the table at
-    /// edition 3, which ends its sharing B1, and starts B2. The owner A removes B in edition 4, and adds it in edition
-    /// 5. So the first sign is that the edition has risen by two. But two changes of columns would do that too, while A
-    /// has not noticed that B left. So the second sign is that A no longer has its copy of B1: it has none, or B2.
+    /// Example: B leaves the table at edition 3, which ends its sharing B1, and starts B2. The owner A removes B in
+    /// edition 4, and adds it in edition 5. No message tells B that it was added again, so it needs both of two signs:
+    /// <list type="number">
+    /// <item>A's edition has risen by two. This alone is not enough, because two changes of columns do that too.</item>
+    /// <item>A has noticed the departure: it no longer has its copy of B1, but none, or one of B2.</item>
+    /// </list>
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
         var otherSharings = other.Sharings().ToHashSet();
-        var hasOtherNoticed = copiedByOther == 0 || copiedByOther == Base;
-        return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
+        var hasOtherNoticedDeparture = copiedByOther == 0 || copiedByOther == Base;
+        return FormerSharings.Any(former => otherSharings.Contains(former.Base) && !WasAddedAgain(former));
 
-        bool WasAddedAgain(OtherSharing left) => hasOtherNoticed && other.Edition >= left.Edition + EditionsToReturn;
+        bool WasAddedAgain(OtherSharing former) =>
+            hasOtherNoticedDeparture && other.Edition >= former.Edition + EditionsToReturn;
     }
 
     /// <summary>

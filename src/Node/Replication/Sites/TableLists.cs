@@ -9,9 +9,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// the sender has the same one, the head carries only what has changed since; otherwise it carries all tables.
 /// </summary>
 /// <remarks>
-/// A list has two parts: <c>Tables</c> are the tables that are shared with the receiver, and <c>Without</c> those that
-/// are shared only with other sites. For example, list 7 has the tables a and b. Then b is dropped and c is added. The
-/// delta has <c>List</c> 8 (the new id), <c>Tables</c> [c], <c>Gone</c> [b], and <c>Without</c> null for unchanged.
+/// A list has two parts: <c>Tables</c> are the tables that are shared with the receiver, and
+/// <c>SharedWithOthersOnly</c> those that are shared only with other sites. For example, list 7 has the tables a and b.
+/// Then b is dropped and c is added. The delta has <c>List</c> 8 (the new id), <c>Tables</c> [c], <c>Gone</c> [b], and
+/// <c>SharedWithOthersOnly</c> null for unchanged.
 /// </remarks>
 internal sealed class TableLists
 {
@@ -27,14 +28,14 @@ internal sealed class TableLists
     public PageHead ToDelta(string site, ulong cachedByReceiver, PageHead head)
     {
         var last = LastListOf(site);
-        var without = head.Without ?? [];
-        var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
+        var otherSharings = head.SharedWithOthersOnly ?? [];
+        var hasSameOtherSharings = last is not null && last.SharedWithOthersOnly.SequenceEqual(otherSharings);
         var list = last;
-        if (list is null || !hasSameWithout || !list.Tables.SequenceEqual(head.Tables))
+        if (list is null || !hasSameOtherSharings || !list.Tables.SequenceEqual(head.Tables))
         {
             // The list has changed, so it gets a new id. That is random, because the receiver may ask any node of this
             // site next, and must not match another node's list by chance.
-            list = new TableList(SiteIds.New(site), head.Tables, without);
+            list = new TableList(SiteIds.New(site), head.Tables, otherSharings);
             _last[site] = list;
         }
 
@@ -47,7 +48,7 @@ internal sealed class TableLists
         var isUnchanged = list.Id == cachedByReceiver;
         if (isUnchanged)
         {
-            return head with { List = list.Id, Tables = [], Gone = [], Without = null };
+            return head with { List = list.Id, Tables = [], Gone = [], SharedWithOthersOnly = null };
         }
 
         var removed = last
@@ -58,7 +59,7 @@ internal sealed class TableLists
             List = list.Id,
             Tables = [.. head.Tables.Except(last.Tables)],
             Gone = [.. removed],
-            Without = hasSameWithout ? null : without,
+            SharedWithOthersOnly = hasSameOtherSharings ? null : otherSharings,
         };
     }
 
@@ -81,7 +82,7 @@ internal sealed class TableLists
             head = head with
             {
                 Tables = ApplyDelta(before.Tables, head.Tables, gone),
-                Without = head.Without ?? before.Without,
+                SharedWithOthersOnly = head.SharedWithOthersOnly ?? before.SharedWithOthersOnly,
                 Gone = null,
             };
         }
@@ -89,7 +90,7 @@ internal sealed class TableLists
         // A sender that does not cache lists sends no id.
         if (head.List is { } id)
         {
-            _last[site] = new TableList(id, head.Tables, head.Without ?? []);
+            _last[site] = new TableList(id, head.Tables, head.SharedWithOthersOnly ?? []);
         }
 
         return head;
@@ -116,9 +117,9 @@ internal sealed class TableLists
 /// <summary>The part of a head that describes tables.</summary>
 /// <param name="Id">Distinguishes it from the other lists of its site.</param>
 /// <param name="Tables">The tables that are shared with the receiver.</param>
-/// <param name="Without">The tables that are shared only with other sites.</param>
+/// <param name="SharedWithOthersOnly">The tables that are shared only with other sites.</param>
 internal sealed record TableList(
     ulong Id,
     ImmutableArray<AdvertisedTable> Tables,
-    ImmutableArray<OtherSharing> Without
+    ImmutableArray<OtherSharing> SharedWithOthersOnly
 );

@@ -71,7 +71,7 @@ public sealed class ClientLeaseTests
         await eu.SetAsync($"k?lease={await GrantAsync(eu, "1h")}", "{}");
         await us.SeesAsync("k", "{}");
         Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
-        Assert.Equal(2, OwnOf(us).Rules);
+        Assert.Equal(2, OwnOf(us).MergeRulesVersion);
 
         us.Consensus.StateVersion = 6;
 

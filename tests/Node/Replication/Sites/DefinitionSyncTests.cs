@@ -143,7 +143,7 @@ public sealed class DefinitionSyncTests
             };
             var whole = new PageHead(new OwnSite("eu", 1), "", 0, 0, 0, 0, [.. tables.Values])
             {
-                Without = [new OtherSharing(1, step / 10)],
+                SharedWithOthersOnly = [new OtherSharing(1, step / 10)],
             };
             var known = heard.LastListOf("eu");
             var sent = new SitePage(told.ToDelta("us", known?.Id ?? 0, whole), default).ToArray();
@@ -151,7 +151,7 @@ public sealed class DefinitionSyncTests
             {
                 var head = heard.FromDelta("eu", known, SitePage.Read(sent).Head);
                 Assert.Equal(whole.Tables.ToList(), head.Tables);
-                Assert.Equal(whole.Without.Value.ToList(), head.Without!.Value);
+                Assert.Equal(whole.SharedWithOthersOnly.Value.ToList(), head.SharedWithOthersOnly!.Value);
             }
         }
     }

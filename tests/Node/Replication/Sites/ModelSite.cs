@@ -72,7 +72,7 @@ internal sealed class ModelSite : IDisposable
     /// <summary>How many pages it has needed with whole rows, because it lacked the base of a delta.</summary>
     public int MissedBases { get; private set; }
 
-    private OwnSite Own => new($"s{Number}", Id, Format: _format) { Rules = _format };
+    private OwnSite Own => new($"s{Number}", Id, Format: _format) { MergeRulesVersion = _format };
 
     /// <summary>Writes a row; null removes it.</summary>
     public void Set(string key, string? value) =>
@@ -229,7 +229,7 @@ internal sealed class ModelSite : IDisposable
         }
 
         var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), Revision);
-        var expiry = lease is null ? default : ExpiryLeases.ExpiryOf(row.Lease, LeaseRecord.Read(lease.Value.Span));
+        var expiry = lease is null ? default : ExpiryLeases.StoredExpiry(row.Lease, LeaseRecord.Read(lease.Value.Span));
         return (System.Text.Encoding.UTF8.GetString(row.Value.Span), row.Lease, expiry);
     }
 

@@ -320,7 +320,7 @@ public sealed class SharedExpiryTests
         Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
         using (var rows = us.Store.Read())
         {
-            Assert.Null(OwnSite.Read(rows)!.Rules);
+            Assert.Null(OwnSite.Read(rows)!.MergeRulesVersion);
         }
 
         await ExpireAsync(ap, "k");
@@ -366,6 +366,6 @@ public sealed class SharedExpiryTests
     private static long DeadlineOf(TestNode site, string key) =>
         site.RowsOf(SystemTables.Leases).Find(lease => LeaseRecord.IdOf(lease.Key.Span) == Find(site, key)?.Lease)
             is { } found
-            ? ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(found.Value.Span)).Deadline
+            ? ExpiryLeases.StoredExpiry(0, LeaseRecord.Read(found.Value.Span)).Deadline
             : 0;
 }

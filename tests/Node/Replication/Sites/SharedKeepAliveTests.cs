@@ -89,7 +89,7 @@ public sealed class SharedKeepAliveTests
         Assert.Equal(2, (await eu.ConflictsAsync()).Length);
         Assert.All(
             eu.RowsOf(SystemTables.Leases),
-            lease => Assert.Equal(LeaseOf(eu).Expiry, ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span)))
+            lease => Assert.Equal(LeaseOf(eu).Expiry, ExpiryLeases.StoredExpiry(0, LeaseRecord.Read(lease.Value.Span)))
         );
     }
 
@@ -267,7 +267,7 @@ public sealed class SharedKeepAliveTests
         await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","us"]}""");
         await LinkAsync(eu, us);
-        await UntilAsync(() => Task.FromResult(OwnOf(eu).Rules is not null));
+        await UntilAsync(() => Task.FromResult(OwnOf(eu).MergeRulesVersion is not null));
         await PartAsync(eu, us);
         await eu.WriteAsync("PUT", Table, "{}");
         await eu.SetAsync("k?ttl=1h", "{}");
@@ -297,6 +297,6 @@ public sealed class SharedKeepAliveTests
         using var rows = site.Store.Read();
         var id = rows.Get("t", System.Text.Encoding.UTF8.GetBytes(key), rows.Position.Revision)!.Lease;
         var lease = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), rows.Position.Revision)!;
-        return (id, ExpiryLeases.ExpiryOf(id, LeaseRecord.Read(lease.Value.Span)));
+        return (id, ExpiryLeases.StoredExpiry(id, LeaseRecord.Read(lease.Value.Span)));
     }
 }
