@@ -173,7 +173,8 @@ public sealed class ConflictClient
     /// await foreach (var conflict in client.Conflicts.ListAsync("carts"))
     /// {
     ///     await client.Conflicts.ResolveAsync(
-    ///         "carts", conflict.Key, ExampleJson.Default.Cart, carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
+    ///         "carts", conflict.Key, ExampleJson.Default.Cart,
+    ///         carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
     /// }
     /// </code>
     /// </example>

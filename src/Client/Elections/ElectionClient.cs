@@ -43,7 +43,8 @@ public class ElectionClient
     /// <code>
     /// while (!stopping.IsCancellationRequested)
     /// {
-    ///     await using var lead = await client.Elections.CampaignAsync("scheduler", "10.0.0.7:80", cancellation: stopping);
+    ///     await using var lead = await client.Elections.CampaignAsync(
+    ///         "scheduler", "10.0.0.7:80", cancellation: stopping);
     ///     await ScheduleAsync(lead.Fence, lead.Lost);
     /// }
     /// </code>

@@ -9,7 +9,8 @@ namespace RaftCluster.Client;
 /// <code>
 /// var users = client.Table("users", ExampleJson.Default.User);
 /// var made = await users.InsertAsync(new User("Ada", Logins: 0));
-/// await foreach (var row in users.ListAsync(new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] }))
+/// var query = new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] };
+/// await foreach (var row in users.ListAsync(query))
 /// {
 ///     Console.WriteLine($"{row.Key}: {row.Value.Name}");
 /// }
@@ -108,7 +109,8 @@ public class TableClient<T>
     /// <code>
     /// if ((await users.GetAsync(made.Key)).Row is { } ada)
     /// {
-    ///     await users.PatchAsync(ada, ada.Value with { Logins = ada.Value.Logins + 1 }, new() { When = Precondition.AtRevision(ada.Revision) });
+    ///     var changed = ada.Value with { Logins = ada.Value.Logins + 1 };
+    ///     await users.PatchAsync(ada, changed, new() { When = Precondition.AtRevision(ada.Revision) });
     /// }
     /// </code>
     /// </example>

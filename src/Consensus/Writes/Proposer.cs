@@ -324,7 +324,8 @@ internal sealed partial class Proposer(
     }
 
     /// <summary>
-    /// Appends a batch as one entry, and replicates it. Its callers get their results from <see cref="OnEntryApplied"/>.
+    /// Appends a batch as one entry, and replicates it. Its callers get their results from
+    /// <see cref="OnEntryApplied"/>.
     /// </summary>
     private async Task ReplicateAsync(Batch batch)
     {

@@ -67,11 +67,15 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public virtual bool IsStillAuthorized => true;
 
-    /// <summary>Whether it was forwarded and no response came, so that it may have been applied.</summary>
+    /// <summary>
+    /// Whether the request may have taken effect, so that a later failure must be reported as an unknown outcome. It is
+    /// set when a forwarded attempt gets no response, and by handlers that go on after their first change.
+    /// </summary>
     public bool MayBeApplied { get; set; }
 
     /// <summary>
-    /// An error that the write gets unless an outcome is stored under its idempotency key; null for none.
+    /// An error that the write gets unless an outcome is stored under its idempotency key; null for none. A site that
+    /// is not the row's home sets it: it rejects a new write, but still answers the retry of one that it has applied.
     /// </summary>
     public Problem? RejectionUnlessReplayed { get; set; }
 
@@ -79,8 +83,9 @@ internal abstract class RequestContext : IRowMeter
     public bool IsReplayed { get; set; }
 
     /// <summary>
-    /// Whether an earlier attempt of this same request stored the outcome under its idempotency key. For the caller
-    /// that is not a replay.
+    /// Whether this node's own earlier attempt has stored the outcome under the request's idempotency key. A follower
+    /// sets it if it has forwarded only the transaction, and must then forward the whole request too. The leader
+    /// replays the outcome, but the caller sees it for the first time, so <see cref="IsReplayed"/> stays false.
     /// </summary>
     public bool HasOutcomeFromEarlierAttempt { get; set; }
 
@@ -99,7 +104,7 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public bool IsIdempotent { get; set; }
 
-    /// <summary>Whether all of its changes have idempotency keys, so that a retry applies nothing twice.</summary>
+    /// <summary>Whether it is a batch whose items all have idempotency keys, so that a retry is safe.</summary>
     public bool HasIdempotencyKeys { get; set; }
 
     /// <summary>Whether the request may change something, so that its client must learn the outcome.</summary>

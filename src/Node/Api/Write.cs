@@ -111,11 +111,12 @@ internal abstract class Write : Change, IAuthorizable
 
         if (decision.Rejection is { } rejection)
         {
-            // The rejection is based on rows that were confirmed to be up to date, unless no leader could confirm them.
+            // It was not proposed. The rejection is based on the newest rows, unless no leader could confirm them.
             request.IsFresh = rejection.Code != ProblemCode.NoLeader;
             return new Result.Rejected(rejection);
         }
 
+        // The write was proposed. It has failed, is only on the leader's disk (Accepted), or is applied (Done).
         request.IsFresh = decision.Proposal is Proposal.Done;
         if (Rejections.OfProposal(decision.Proposal!, request.Options.IsRetryable) is { } problem)
         {
@@ -128,7 +129,11 @@ internal abstract class Write : Change, IAuthorizable
             return new Result.Accepted(accepted.Index, accepted.Term);
         }
 
-        var outcome = ((Proposal.Done)decision.Proposal!).Outcome;
+        return ResultOfApplied(request, ((Proposal.Done)decision.Proposal!).Outcome);
+    }
+
+    private Result ResultOfApplied(RequestContext request, Outcome outcome)
+    {
         if (outcome is Outcome.Replayed replayed)
         {
             // If this node's own earlier attempt has stored the outcome, the client sees it for the first time.

@@ -45,7 +45,8 @@ internal static class ClientExamples
         #region change
         if ((await users.GetAsync(made.Key)).Row is { } ada)
         {
-            await users.PatchAsync(ada, ada.Value with { Logins = ada.Value.Logins + 1 }, new() { When = Precondition.AtRevision(ada.Revision) });
+            var changed = ada.Value with { Logins = ada.Value.Logins + 1 };
+            await users.PatchAsync(ada, changed, new() { When = Precondition.AtRevision(ada.Revision) });
         }
         #endregion
     }
@@ -55,7 +56,8 @@ internal static class ClientExamples
         #region rows
         var users = client.Table("users", ExampleJson.Default.User);
         var made = await users.InsertAsync(new User("Ada", Logins: 0));
-        await foreach (var row in users.ListAsync(new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] }))
+        var query = new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] };
+        await foreach (var row in users.ListAsync(query))
         {
             Console.WriteLine($"{row.Key}: {row.Value.Name}");
         }
@@ -116,7 +118,8 @@ internal static class ClientExamples
         await foreach (var conflict in client.Conflicts.ListAsync("carts"))
         {
             await client.Conflicts.ResolveAsync(
-                "carts", conflict.Key, ExampleJson.Default.Cart, carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
+                "carts", conflict.Key, ExampleJson.Default.Cart,
+                carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
         }
         #endregion
     }
@@ -142,7 +145,8 @@ internal static class ClientExamples
         #region election
         while (!stopping.IsCancellationRequested)
         {
-            await using var lead = await client.Elections.CampaignAsync("scheduler", "10.0.0.7:80", cancellation: stopping);
+            await using var lead = await client.Elections.CampaignAsync(
+                "scheduler", "10.0.0.7:80", cancellation: stopping);
             await ScheduleAsync(lead.Fence, lead.Lost);
         }
         #endregion

@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <remarks>
 /// These tables store no outcomes under idempotency keys. Instead, a client reports whether an attempt may be a retry,
-/// in a <see cref="RetryInfo"/>, which is null for a client that does not.
+/// in a <see cref="RetryInfo"/>, which is null for a client that does not. A key only tells the replicas which attempts
+/// belong to the same write, so that they can reject a delayed attempt after its retry.
 /// </remarks>
 internal static partial class ReplicaRowRequests
 {
@@ -76,7 +77,7 @@ internal static partial class ReplicaRowRequests
             return request.RejectAsync(ReplicaRejections.RetryWithGeneratedKey());
         }
 
-        if (PutAddsToSums(request, table) && CheckIdempotencyKey(request, retry) is { } rejected)
+        if (PutAddsToSums(request, table) && RejectKeyWithoutRetryInfo(request, retry) is { } rejected)
         {
             return request.RejectAsync(rejected);
         }
@@ -163,7 +164,7 @@ internal static partial class ReplicaRowRequests
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry)
     {
         var addsToSums = steps.Exists(static step => step.Kind == StepKind.Add);
-        if (addsToSums && CheckIdempotencyKey(request, retry) is { } problem)
+        if (addsToSums && RejectKeyWithoutRetryInfo(request, retry) is { } problem)
         {
             return problem;
         }
@@ -247,10 +248,10 @@ internal static partial class ReplicaRowRequests
     }
 
     /// <summary>
-    /// Rejects an idempotency key unless the client marks its retries. Such a client would rely on deduplication, which
-    /// these tables can't provide for sums.
+    /// Guards a change of a sum. A client that sends an idempotency key but no <see cref="RetryInfo"/> expects a retry
+    /// to get the stored outcome. These tables store none, so the retry would count twice.
     /// </summary>
-    private static Problem? CheckIdempotencyKey(RequestContext request, RetryInfo? retry) =>
+    private static Problem? RejectKeyWithoutRetryInfo(RequestContext request, RetryInfo? retry) =>
         request.Options.IdempotencyKey is null || retry is not null
             ? null
             : Problem.Malformed(

@@ -9,6 +9,8 @@ namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>
 /// Proposes the transactions of etcd's clients to the log, and translates failures into etcd's statuses.
+/// A proposal returns either an outcome, or an early end: a status that the handler must return at once. That is a
+/// rejection, or, if a follower has forwarded the whole call, OK with the leader's <see cref="EtcdStatus.Response"/>.
 /// </summary>
 /// <param name="api">The node's services.</param>
 internal sealed class EtcdProposals(NodeServices api)
@@ -120,21 +122,20 @@ internal sealed class EtcdProposals(NodeServices api)
     private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
         _ = call.ForwardAs(_listMembersToRaise, new MemberListRequest { Linearizable = true });
-        var (outcome, rejection) = await ProposeAsync(
+        var (outcome, earlyEnd) = await ProposeAsync(
             EntryCodec.EncodeTransaction(Compaction.Of(revision: 1, raises: true)),
             call
         );
         // NotCapable means that some member runs a version that can't raise the revision directly.
-        if (rejection == EtcdStatus.NotCapable)
+        if (earlyEnd == EtcdStatus.NotCapable)
         {
-            (outcome, rejection) = await GrantAndEndAsync(call);
+            (outcome, earlyEnd) = await GrantAndEndAsync(call);
         }
 
-        // There are three cases. With an outcome, the proposal has succeeded. A status with a Response is no failure:
-        // the leader has listed the members, and so has reached revision 1. Any other status is a failure.
-        if (rejection is { Response: null })
+        // An early end with a response is no failure: the leader has listed the members, and so has reached revision 1.
+        if (earlyEnd is { Response: null } failure)
         {
-            return rejection;
+            return failure;
         }
 
         return await api.Session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)

@@ -18,6 +18,8 @@ internal sealed record LeaderMethod(string Name, MessageParser ResponseParser, b
 
 /// <summary>
 /// Forwards an etcd call unchanged to the leader, when <c>Api</c> decides so, and returns the leader's response.
+/// That travels in <see cref="EtcdStatus.Response"/> of an OK status, so that a handler ends a forwarded call as it
+/// ends a rejected one: by returning the status.
 /// </summary>
 internal static class LeaderCalls
 {

@@ -79,42 +79,12 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     public async ValueTask<TrackedConnection?> AcquireAsync(ConnectionContext connection)
     {
         var memory = Memory?.Open();
-        while (!TryReserve(memory))
+        if (!TryReserve(memory) && !await TryMakeRoomAsync(memory))
         {
-            WarnFull();
-            var slotFreed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            Volatile.Write(ref _slotFreed, slotFreed);
-            // Try again, because a connection may have left before the signal was published.
-            if (TryReserve(memory))
-            {
-                break;
-            }
-
-            var hasUnused = CloseIdleConnections();
-            if (Volatile.Read(ref _closing) != 0)
-            {
-                // A connection is being closed, so its slot is about to become free.
-                await slotFreed.Task;
-                continue;
-            }
-
-            // The connections that were aborted above may have released their slots already.
-            if (TryReserve(memory))
-            {
-                break;
-            }
-
-            if (!hasUnused)
-            {
-                // Every connection is busy, or was a moment ago.
-                Interlocked.Increment(ref _rejected);
-                connection.Abort(new ConnectionAbortedException("the node has reached its connection limit"));
-                await connection.DisposeAsync();
-                return null;
-            }
-
-            // Within a second, each unused connection is either used or can be closed.
-            await Task.Delay(_retryDelay, time);
+            Interlocked.Increment(ref _rejected);
+            connection.Abort(new ConnectionAbortedException("the node has reached its connection limit"));
+            await connection.DisposeAsync();
+            return null;
         }
 
         var tracked = new TrackedConnection(connection, this, time, memory)
@@ -148,32 +118,82 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     private bool TryReserve(Reservation? memory) =>
         Taken < max && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
 
-    /// <summary>
-    /// Closes idle connections, several at a time, because finding them takes longer than closing them.
-    /// </summary>
-    /// <returns>Whether there are unused connections, which can be closed now or soon.</returns>
-    private bool CloseIdleConnections()
+    /// <summary>Closes idle connections until <see cref="TryReserve"/> succeeds.</summary>
+    /// <returns>False if every connection is busy, or was a moment ago.</returns>
+    private async ValueTask<bool> TryMakeRoomAsync(Reservation? memory)
     {
-        var idle = _connections
-            .Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy)
-            .OrderBy(tracked => tracked.IdleSince)
-            .ToList();
-        var unused = idle.FindAll(tracked => !tracked.WasUsed);
-        var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
+        do
+        {
+            WarnFull();
+            var slotFreed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            Volatile.Write(ref _slotFreed, slotFreed);
+            if (TryReserve(memory))
+            {
+                // A connection has left before it could see the signal.
+                return true;
+            }
 
-        // The order of closing: unused connections except for the newest, then used ones that have been idle long
-        // enough, and last those newest unused ones, once they have been idle as long.
+            var idle = FindIdleLongestFirst();
+            var neverUsed = idle.FindAll(tracked => !tracked.WasUsed);
+            CloseFirstFew(InClosingOrder(idle, neverUsed));
+            if (Volatile.Read(ref _closing) != 0)
+            {
+                await slotFreed.Task;
+            }
+            else if (TryReserve(memory))
+            {
+                // The closed connections have released their slots already.
+                return true;
+            }
+            else if (neverUsed.Count > 0)
+            {
+                // These are still too new to close. Within a second, each is either used or can be closed.
+                await Task.Delay(_retryDelay, time);
+            }
+            else
+            {
+                return false;
+            }
+        } while (!TryReserve(memory));
+
+        return true;
+    }
+
+    private List<TrackedConnection> FindIdleLongestFirst() =>
+        [
+            .. _connections
+                .Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy)
+                .OrderBy(tracked => tracked.IdleSince),
+        ];
+
+    /// <summary>The connections that may be closed now, in three tiers.</summary>
+    private IEnumerable<TrackedConnection> InClosingOrder(
+        List<TrackedConnection> idle,
+        List<TrackedConnection> neverUsed
+    )
+    {
         var protectedNewest = max / 8;
-        var candidates = unused.SkipLast(protectedNewest).Union(longIdle.OrderByDescending(tracked => tracked.WasUsed));
+        var olderNeverUsed = neverUsed.SkipLast(protectedNewest);
+        var usedAndLongIdle = idle.Where(tracked => tracked.WasUsed && IsLongIdle(tracked));
+        var newestNeverUsedIfLongIdle = neverUsed.TakeLast(protectedNewest).Where(IsLongIdle);
 
-        // Keep a small share of the slots closing at a time, and at least one.
+        // Union, because a connection that gets its first request meanwhile could be in two tiers.
+        return olderNeverUsed.Union(usedAndLongIdle).Union(newestNeverUsedIfLongIdle);
+    }
+
+    private bool IsLongIdle(TrackedConnection idle) => time.GetElapsedTime(idle.IdleSince) >= _minIdleTime;
+
+    /// <summary>
+    /// Keeps a small share of the slots closing, and at least one. Several are closed at a time, because finding them
+    /// takes longer than closing them.
+    /// </summary>
+    private void CloseFirstFew(IEnumerable<TrackedConnection> candidates)
+    {
         var maxClosing = 1 + (max / 64);
         foreach (var tracked in candidates.Take(Math.Max(0, maxClosing - Volatile.Read(ref _closing))).ToList())
         {
             Close(tracked);
         }
-
-        return unused.Count > 0;
     }
 
     private void Close(TrackedConnection idle)

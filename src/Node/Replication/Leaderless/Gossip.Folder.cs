@@ -125,13 +125,14 @@ internal sealed partial class Gossip
     /// <summary>Merges the state of a folder that seemed to be from another history. Called under the lock.</summary>
     private void AdoptStoredState(FolderMetadata former)
     {
-        // The members of another history don't apply to this cluster, so only the sweep progress is taken over. But the
-        // history can turn out to be the same: a node with an empty log learns the current id only after it has opened
-        // the folder.
+        // A node with an empty log learns the current id only after it has opened the folder. It may then match.
+        var isSameHistory = former.History == nodes.HistoryId;
+
+        // The members of another history don't apply to this cluster, so only its sweep progress is taken over.
         var stored = former.GossipState;
-        Merge(former.History == nodes.HistoryId ? stored : stored with { Members = Membership });
+        Merge(isSameHistory ? stored : stored with { Members = Membership });
         ContinueWithStoredFolder();
-        if (former.History != nodes.HistoryId)
+        if (!isSameHistory)
         {
             // The cluster was recovered without its other disks, which may join later with rows that no replica knows.
             // Announce that to all replicas.
@@ -169,14 +170,19 @@ internal sealed partial class Gossip
             _persistedHistory = history;
         }
 
-        // Record a new folder's first contact with a peer, but only once that peer's state is on disk: a frame has
-        // arrived, and the snapshot that was stored is still the newest. In the other order, a crash could leave a
-        // folder that has met a peer and is still in generation 0, which HasMissedDeletes takes for a rollback.
-        if (_hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
+        if (IsFirstPeerContactStored(snapshot))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
         }
     }
+
+    /// <summary>
+    /// Whether a new folder has received its first frame, and the state that includes it is on disk. Only then may the
+    /// contact be recorded. Otherwise a crash could leave a folder that has met a peer and is still in generation 0,
+    /// which <see cref="HasMissedDeletes"/> takes for a rollback.
+    /// </summary>
+    private bool IsFirstPeerContactStored(Snapshot stored) =>
+        _hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(stored, _current);
 
     /// <summary>
     /// Completes when the folder has stored the id of its history. Without that id, the folder's rows would outlive a

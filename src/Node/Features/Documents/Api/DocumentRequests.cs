@@ -89,13 +89,14 @@ internal static class DocumentRequests
             memory
         )
         {
-            MayFinishMessage = () => mayWrite && CheckAccess(Right.Write, wasAdmitted: true) is null,
+            // A long message that has begun to arrive may finish, even if the token expires meanwhile.
+            MayFinishMessage = () => mayWrite && CheckAccess(Right.Write, acceptsJustExpiredToken: true) is null,
         };
         return mayWrite ? null : CheckAccess(Right.Read);
 
-        Problem? CheckAccess(Right right, bool wasAdmitted = false)
+        Problem? CheckAccess(Right right, bool acceptsJustExpiredToken = false)
         {
-            var caller = authenticator.Find(credentials with { WasAdmitted = wasAdmitted });
+            var caller = authenticator.Find(credentials with { WasAdmitted = acceptsJustExpiredToken });
 
             // A caller's roles may let it read more rows than it may write. AsReader includes those.
             caller = right == Right.Read ? caller?.AsReader() : caller;

@@ -161,7 +161,8 @@ internal static class RangeResponses
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="rows">
-    /// The rows. They are in the requested order if <see cref="IsUnfilteredByKey"/> holds, and otherwise in ascending key order.
+    /// The rows. They are in the requested order if <see cref="IsUnfilteredByKey"/> holds, and otherwise in ascending
+    /// key order.
     /// </param>
     /// <param name="count">The number of rows in the range; null if <paramref name="rows"/> has all of them.</param>
     public static RangeResponse Of(RangeRequest request, IReadOnlyList<Row> rows, long? count)

@@ -10,7 +10,10 @@ internal readonly record struct Reply(IMessage? Message, EtcdStatus Status)
     /// <summary>A successful reply.</summary>
     public static Reply Of(IMessage message) => new(message, EtcdStatus.Ok);
 
-    /// <summary>A rejection, or the leader's response.</summary>
+    /// <summary>
+    /// Converts the status with which a step has ended a call early. That is usually a rejection. But a step also ends
+    /// the call if it has forwarded it to the leader, and its status then carries the leader's successful response.
+    /// </summary>
     public static implicit operator Reply(EtcdStatus status) =>
-        status.Response is { } response ? Of(response) : new(null, status);
+        status.Response is { } leaderResponse ? Of(leaderResponse) : new(null, status);
 }

@@ -115,34 +115,34 @@ internal sealed partial class HintedRowDelivery
         // First find out which records the owner already has. Each read carries the hash of the local record, and the
         // owner responds with Same if its own matches. Its other records are not needed. Null means a failed request.
         var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, known: row.Record));
-        var remote = await services
+        var comparisons = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
-        if (
-            remote is null
-            || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(ownerIndex, response))
-        )
+        if (comparisons is null || !AreFromExpectedDisk(comparisons))
         {
             return false;
         }
 
         // The responses may have reported a loss: while this node was away, an operator has let a table continue
-        // without its disk (--accept-loss). These rows must then not be sent, because clients may have deleted them
-        // since. BlocksAny shows a loss that this node has yet to handle. One that it has already handled, after the
-        // page was read, shows only as a change in the list of losses.
-        if (services.Abandoned.BlocksAny || !lossesBefore.Equals(services.Gossip.State.Losses))
+        // without its disk (--accept-loss). These rows must then not be sent: clients may have deleted them since.
+        var hasUnhandledLoss = services.Abandoned.BlocksAny;
+        var hasLearnedOfLossMeanwhile = !lossesBefore.Equals(services.Gossip.State.Losses);
+        if (hasUnhandledLoss || hasLearnedOfLossMeanwhile)
         {
             return false;
         }
 
-        var writes = rows.Where((_, number) => remote[number].Kind != ReplicaResponseKind.Same)
+        var writes = rows.Where((_, number) => comparisons[number].Kind != ReplicaResponseKind.Same)
             .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
         var stored = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop)
             .ConfigureAwait(false);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
-        return stored is not null
-            && Array.TrueForAll(stored, response => replicaSet.IsFromExpectedDisk(ownerIndex, response));
+        return stored is not null && AreFromExpectedDisk(stored);
+
+        // An owner that responds with another disk than the layout names has lost its rows, and does not count.
+        bool AreFromExpectedDisk(ReplicaResponse[] responses) =>
+            Array.TrueForAll(responses, response => replicaSet.IsFromExpectedDisk(ownerIndex, response));
     }
 
     /// <summary>
@@ -162,8 +162,8 @@ internal sealed partial class HintedRowDelivery
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
         // Record the removal before it happens. That stores two things for the partition:
-        // - A new origin (writer id). A stamp claims to have seen all earlier writes of its origin, and this node is
-        //   about to forget those of the old one.
+        // - A new writer id for this node. Each write replaces all earlier ones with the same id, so under the old id
+        //   its next write would replace the removed versions without having seen them.
         // - The current generation, say 7, as the last one in which this node had hinted rows. Tombstone sweeps ask for
         //   it, because a hinted row that is still in flight could bring a deleted one back.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);

@@ -172,14 +172,14 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>The error if too few replicas responded to a read; otherwise null.</summary>
     private static RowOutcome.TooFewReplicas? TooFewToRead(QuorumRecords records) =>
-        records.HasEnoughResponses ? null : TooFew(records.Responded, records.Quorum);
+        records.HasQuorumOrSloppyResponse ? null : TooFew(records.Responded, records.Quorum);
 
     /// <summary>
     /// The error if too few replicas responded in a write's read phase; otherwise null. A write reads from at most a
     /// majority, but the error reports as many replicas as its w requires.
     /// </summary>
     private static RowOutcome.TooFewReplicas? TooFewToWrite(QuorumRecords records, RowOptions options) =>
-        records.HasEnoughResponses
+        records.HasQuorumOrSloppyResponse
             ? null
             : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
 

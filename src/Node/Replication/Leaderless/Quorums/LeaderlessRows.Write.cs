@@ -59,7 +59,7 @@ internal sealed partial class LeaderlessRows
         var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var isDamaged = decoded is null;
         var row = decoded ?? RowVersions.None;
-        if (IsBehindContext(row, write.MergedRowContext) && records.HasEnoughResponses)
+        if (IsBehindContext(row, write.MergedRowContext) && records.HasQuorumOrSloppyResponse)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
@@ -75,7 +75,8 @@ internal sealed partial class LeaderlessRows
         }
 
         write = WithQuorumOfRead(write, records);
-        var deletesAbsentRow = requested.IsDelete && liveVersions == 0 && !isDamaged && records.HasEnoughResponses;
+        var deletesAbsentRow =
+            requested.IsDelete && liveVersions == 0 && !isDamaged && records.HasQuorumOrSloppyResponse;
         if (OutcomeIfNothingToStore(write, row, options, isDamaged, deletesAbsentRow) is { } outcome)
         {
             // End like a read: repair the replicas, so that no later read finds an older state than this one.

@@ -69,7 +69,7 @@ internal sealed class QuorumRecords
     /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
     /// response.
     /// </summary>
-    public bool HasEnoughResponses =>
+    public bool HasQuorumOrSloppyResponse =>
         Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);
 
     /// <summary>

@@ -41,7 +41,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             var generation = services.Gossip.State.Generation;
             var replicaSet = services.ReplicasOf(partition);
             var quorum = ReadQuorumOf(replicaSet, options, isWrite);
-            var localCounts = CountsLocalReplica(replica, partition, quorum, isWrite);
+            var countsLocalReplica = CountsLocalReplica(replica, partition, quorum, isWrite);
             var localRecord = replica.Find(storageKey);
 
             // A write's attempt is logged wherever it reads, so that a retry can learn that it may have written. If the
@@ -51,7 +51,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
 
             // One element for each replica; null for one that gave no response.
             ReadOnlyMemory<byte>?[] records;
-            var isLocalReplicaEnough = localCounts && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex);
+            var isLocalReplicaEnough = countsLocalReplica && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex);
             if (isLocalReplicaEnough)
             {
                 // As with r=1: no request is sent.
@@ -62,7 +62,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             {
                 var read = BuildReadRequest(storageKey, localRecord, options.Attempt);
                 var round = new ReadRound(quorum, services.Peers, read, localRecord, reservation);
-                round.Start(localCounts);
+                round.Start(countsLocalReplica);
                 using (round.CompleteOnCancellation(cancellation))
                 {
                     await round.Task.ConfigureAwait(false);
@@ -137,7 +137,10 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         return quorum.Trusts(replica.Tables.CompletenessOf(partition)) || isMinorityWrite;
     }
 
-    /// <summary>Also reads from stand-ins, because too few owners have responded to a sloppy request.</summary>
+    /// <summary>
+    /// Also reads from stand-ins, because a sloppy request has missed its quorum. It can then settle for a sloppy
+    /// response: that of one owner, or one stand-in's record.
+    /// </summary>
     private async ValueTask<QuorumRecords> AddStandInRecordsAsync(
         LocalReplica replica,
         byte[] storageKey,
@@ -147,16 +150,15 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         CancellationToken cancellation
     )
     {
-        // The stand-ins are always read, but slow ones are waited for only if the request has nothing else. A write
-        // can do without a record, and a sloppy read with the response of one owner.
-        var canDoWithoutStandIns = isWrite || collected.HasEnoughResponses;
+        // The stand-ins are always read, but slow ones are waited for only by a read that has no response yet.
+        var canDoWithoutStandIns = isWrite || collected.HasQuorumOrSloppyResponse;
         var found = await _standIns
             .FindAsync(storageKey, collected.Quorum.ReplicaSet, canDoWithoutStandIns, cancellation)
             .ConfigureAwait(false);
         found.ForEach(collected.AddStandInRecord);
 
-        // A record that a stand-in has just returned is enough too.
-        if (canDoWithoutStandIns || collected.HasEnoughResponses)
+        // The stand-ins' records now count as responses too.
+        if (canDoWithoutStandIns || collected.HasQuorumOrSloppyResponse)
         {
             return collected;
         }
@@ -164,6 +166,6 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
         var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation)
             .ConfigureAwait(false);
-        return fromOwner.HasEnoughResponses ? fromOwner : collected;
+        return fromOwner.HasQuorumOrSloppyResponse ? fromOwner : collected;
     }
 }

@@ -105,18 +105,18 @@ internal sealed record RetryInfo(RetryKind Kind)
     public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, ReplicaClock clock, long floor)
     {
         var now = clock.Now;
-        // The time of the row's last write or delete; 0 if it has neither a value nor a tombstone.
-        var latest = Tombstones.Latest(row.Seen);
-        var hasNoTrace = latest == 0;
+
+        // A row has no trace if it has neither a value nor a tombstone.
+        var lastChangedAt = Tombstones.Latest(row.Seen);
+        var hasNoTrace = lastChangedAt == 0;
 
         // There are three kinds of evidence, the best first. One: the client knows the row's revision from before its
         // first attempt.
         if (Revision is { } revision)
         {
-            // The client saw the row, which is gone now. Its tombstone was later than that revision, and so is the
-            // floor.
-            var mayBeDeletedAndForgotten = hasNoTrace && revision > 0 && floor > revision;
-            return latest > revision || mayBeDeletedAndForgotten;
+            // If the row that the client saw was deleted and swept, the floor has risen above that revision.
+            var mayBeDeletedAndSwept = hasNoTrace && revision > 0 && floor > revision;
+            return lastChangedAt > revision || mayBeDeletedAndSwept;
         }
 
         // Two: the replicas remember the row's state from when an earlier attempt read it.
@@ -136,7 +136,7 @@ internal sealed record RetryInfo(RetryKind Kind)
         }
 
         // Three: the age that the client has sent.
-        return MayBeAfterFirstAttempt(changedAt: hasNoTrace ? floor : latest, now, clock.Skew);
+        return MayBeAfterFirstAttempt(changedAt: hasNoTrace ? floor : lastChangedAt, now, clock.Skew);
     }
 
     /// <summary>
@@ -151,13 +151,11 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// </remarks>
     public bool IsCertainlyOvertaken(RowVersions row, long now)
     {
-        var latest = Tombstones.Latest(row.Seen);
+        var lastChangedAt = Tombstones.Latest(row.Seen);
 
         // In such a table, a state is the time of the row's last write, so a greater one is a later write.
-        var isNewerThanWasRead = StatesBefore.Count > 0 && latest > StatesBefore.Max();
-
-        // This is false if the client has sent no age, because the start is then null.
-        var isStampedAfterFirstAttempt = latest >= FirstAttemptAt(now);
+        var isNewerThanWasRead = StatesBefore.Count > 0 && lastChangedAt > StatesBefore.Max();
+        var isStampedAfterFirstAttempt = FirstAttemptAt(now) is { } startedAt && lastChangedAt >= startedAt;
         return isNewerThanWasRead && (AreStatesFromMajority || isStampedAfterFirstAttempt);
     }
 

@@ -39,11 +39,10 @@ internal sealed partial class ReplicaAdmin
         }
 
         var bytes = 0L;
-        // A storage key is the table's id (the revision that created it), followed by the row's key.
-        var from = StorageKeys.Of(table.Created, start.Span);
-        while (await FindConflictKeysAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys)
+        var fromKey = start.ToArray();
+        while (await FindConflictKeysAsync(table, fromKey, stop).ConfigureAwait(false) is { Count: > 0 } keys)
         {
-            foreach (var key in storageKeys.Select(storageKey => storageKey[StorageKeys.PrefixLength..]))
+            foreach (var key in keys)
             {
                 var fromAllReachable = new RowOptions(R: RowOptions.All, Sloppy: true);
                 var outcome = await rows.ReadAsync(table, key, fromAllReachable, stop).ConfigureAwait(false);
@@ -68,7 +67,7 @@ internal sealed partial class ReplicaAdmin
             }
 
             // Continue at the smallest key after the last one, which is that key followed by a zero byte.
-            from = [.. storageKeys[^1], 0];
+            fromKey = [.. keys[^1], 0];
         }
 
         return found;
@@ -82,16 +81,16 @@ internal sealed partial class ReplicaAdmin
         [.. versions.Select(static version => version with { Value = version.Value.ToArray() })];
 
     /// <summary>
-    /// Returns the first keys, from a given one on, whose rows have several versions in any replica that responds.
+    /// Returns the first row keys, from a given one on, whose rows have several versions in any replica that responds.
     /// </summary>
-    private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] from, CancellationToken stop)
+    private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] fromKey, CancellationToken stop)
     {
-        // One request covers all partitions. Its storage key is the start key under the id of the table's first
-        // partition, which also tells the receiver whether the table is placed. The argument is the number of
-        // partitions of a placed table, and otherwise 0.
+        // A storage key is a partition's id followed by a row key. The request names the first partition, and how many
+        // to search. A table that is not placed is a single partition with the table's id, and its count is 0.
+        var firstPartition = Partitions.Of(table).First();
         var request = new ReplicaRequest(
             ReplicaRequestKind.Conflicts,
-            Partitions.WithPartition(Partitions.Of(table).First(), from),
+            StorageKeys.Of(firstPartition, fromKey),
             Argument: (ulong)Partitions.CountOf(table),
             Record: default
         );
@@ -107,6 +106,7 @@ internal sealed partial class ReplicaAdmin
         // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
         // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For
         // example, with a limit of 2, the replies [a, b] and [x, y] say nothing about a key c on the first node.
+        // All storage keys in the replies begin with the table's id, so they sort as their row keys do.
         return
         [
             .. responses
@@ -114,7 +114,8 @@ internal sealed partial class ReplicaAdmin
                 .Select(rowHash => rowHash.StorageKey)
                 .Distinct(StorageKeyComparer.Instance)
                 .Order(StorageKeyComparer.Instance)
-                .Take(ReplicaPage.MaxRows),
+                .Take(ReplicaPage.MaxRows)
+                .Select(storageKey => storageKey[StorageKeys.PrefixLength..]),
         ];
     }
 }

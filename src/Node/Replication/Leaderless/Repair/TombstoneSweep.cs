@@ -59,12 +59,13 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // - All members: it sends and removes tombstones.
         // - Only a majority: it just turns this replica's expired rows into tombstones.
         // - Fewer: it only counts the tombstones.
-        var anyTable = tables.First().Created;
-        var slowestOfAll = AwaitsFormerDisks()
+        var tableForPings = tables.First().Created;
+        var slowestClockOfAll = AwaitsFormerDisks()
             ? null
-            : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
-        var slowestClock = slowestOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
-        var pass = new Pass(members, slowestClock) { AreAllReachable = slowestOfAll is not null };
+            : await PingAllAsync(members, tableForPings, stop).ConfigureAwait(false);
+        var slowestClock =
+            slowestClockOfAll ?? await PingMajorityAsync(members, tableForPings, stop).ConfigureAwait(false);
+        var pass = new Pass(members, slowestClock) { AreAllReachable = slowestClockOfAll is not null };
         foreach (var table in tables)
         {
             foreach (var partition in Partitions.Of(table))
@@ -79,7 +80,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             pass.Fingerprints.Sort();
             // Start a generation even without tombstones, because generations also reveal rollbacks: Gossip treats a
             // folder whose generation is below the minimum as rolled back.
-            var isStarted = await StartGenerationAsync(members, anyTable, stop).ConfigureAwait(false);
+            var isStarted = await StartGenerationAsync(members, tableForPings, stop).ConfigureAwait(false);
             _lastPassFingerprints = isStarted ? pass.Fingerprints : [];
         }
     }
@@ -102,7 +103,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             var now = pass.SlowestClock ?? services.Clock.Now;
             var page = ReplicaPage.Read(replica, unscanned);
             var dead = FindDeadRows(page, now);
-            if (pass.SlowestClock is not null)
+            if (pass.HasMajority)
             {
                 // This turns the expired rows into tombstones, in the local replica and in the list.
                 await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
@@ -260,9 +261,10 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     {
         var requests = new List<ReplicaRequest>();
         var latestRemovedTime = 0L;
-        foreach (var (at, row) in dead.Index())
+        foreach (var (rowIndex, row) in dead.Index())
         {
-            var isRemovable = mayRemove && WasSentByLastPass(swept, row) && NoReplicaHasOtherRecord(responses, at);
+            var isRemovable =
+                mayRemove && WasSentByLastPass(swept, row) && NoReplicaHasOtherRecord(responses, rowIndex);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } withoutColumns)
             {
                 // In a table that merges by columns, a tombstone still has the row's old columns (WithoutColumns is
@@ -282,7 +284,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 // This is the tombstone's first pass: remember it, and send it if any replica lacks it. Those beyond
                 // the limit wait for a later pass.
                 fingerprints.Add(swept.FingerprintOf(row));
-                if (responses.Exists(replica => replica[at].Kind != ReplicaResponseKind.Same))
+                if (responses.Exists(replica => replica[rowIndex].Kind != ReplicaResponseKind.Same))
                 {
                     requests.Add(ReplicaRequest.Write(row.StorageKey, row.Record, generation));
                 }
@@ -296,11 +298,10 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         _lastPassFingerprints.BinarySearch(swept.FingerprintOf(row)) >= 0;
 
     /// <summary>
-    /// Whether every replica has either the same tombstone or nothing, for the read with the index
-    /// <paramref name="at"/>. Both responses have an empty record.
+    /// Whether every replica has either the same tombstone or nothing for a row. Both responses have an empty record.
     /// </summary>
-    private static bool NoReplicaHasOtherRecord(List<ReplicaResponse[]> responses, int at) =>
-        responses.TrueForAll(replica => replica[at].Record.IsEmpty);
+    private static bool NoReplicaHasOtherRecord(List<ReplicaResponse[]> responses, int rowIndex) =>
+        responses.TrueForAll(replica => replica[rowIndex].Record.IsEmpty);
 
     private static ReplicaRequest RemoveIfUnchanged(StoredReplicaRow row) =>
         new(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), Record: default);
@@ -313,6 +314,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// </param>
     private sealed record Pass(ReplicaNodes Members, long? SlowestClock)
     {
+        public bool HasMajority => SlowestClock is not null;
+
         /// <summary>Whether every member has responded so far. Otherwise it sends and removes no tombstones.</summary>
         public bool AreAllReachable { get; set; }
 

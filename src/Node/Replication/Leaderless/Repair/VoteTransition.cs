@@ -6,12 +6,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Prepares this node's replica for a change of its vote, at the leader's request. Before it gains a vote, it must
 /// fetch the rows from a majority. Before it loses one, it must deliver its rows to a majority.
 /// </summary>
+/// <remarks>
+/// For example, a write with w=1 is only on node C, which is to be removed. The leader asks C again and again whether
+/// it is ready (<see cref="Prepare"/>). C compares its rows with the other voters, which copies the write to them, and
+/// only then says yes. In all methods, <c>members</c> are the current voters, before the change.
+/// </remarks>
 internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy antiEntropy)
 {
     /// <summary>
     /// The leader is assumed to have abandoned the change if it has not repeated its request for this long.
     /// </summary>
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _abandonedAfter = TimeSpan.FromHours(1);
 
     private readonly Lock _gate = new();
     private volatile PendingChange? _pending;
@@ -20,7 +25,7 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     public bool IsPending(ReplicaNodes members) =>
         _pending is { } pending
         && pending.Configuration == members.Configuration
-        && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
+        && services.Time.GetElapsedTime(pending.LastRequestedAt) < _abandonedAfter;
 
     /// <summary>
     /// Starts the preparation, unless it has started. The leader repeats its request until it is done.
@@ -35,13 +40,13 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
                 Start(members);
             }
 
-            _pending = _pending! with { RequestedAt = services.Time.GetTimestamp() };
+            _pending = _pending! with { LastRequestedAt = services.Time.GetTimestamp() };
 
             // A learner has no index among the voters.
             var gainsVote = members.LocalIndex < 0;
             return gainsVote
                 ? antiEntropy.IsCaughtUp(members)
-                : antiEntropy.HasDelivered(members, _pending.ComparedSince);
+                : antiEntropy.HasDelivered(members, _pending.ComparisonsCountFrom);
         }
     }
 
@@ -51,14 +56,16 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     /// </summary>
     private void Start(ReplicaNodes members)
     {
-        // A write may end just now, and be only on this disk. The delivery must include it, which works in two ways:
-        // - If it ends after _pending is set, its coordinator sees IsPending, and copies it to a second replica or
-        //   calls Reset.
-        // - If it ends before, a comparison that starts after it finds it.
-        // So the clock for ComparedSince is read only after _pending is set. Until then, MaxValue lets no comparison
-        // count.
-        _pending = new PendingChange(members.Configuration, ComparedSince: long.MaxValue, services.Time.GetTimestamp());
-        _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
+        // Publish the change first, with a time that lets no comparison count, and only then read the clock. That way
+        // no write that is only on this disk is missed:
+        // - If it ends before the change is published, the comparisons that count start after it, and find it.
+        // - If it ends later, its coordinator sees IsPending, and copies it to a second replica or calls Reset.
+        _pending = new PendingChange(
+            members.Configuration,
+            ComparisonsCountFrom: long.MaxValue,
+            services.Time.GetTimestamp()
+        );
+        _pending = _pending with { ComparisonsCountFrom = services.Time.GetTimestamp() };
         foreach (var node in members.Others)
         {
             antiEntropy.RequestComparison(node);
@@ -81,5 +88,5 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     /// A requested change: the configuration of members that it applies to, the timestamp from which comparisons count,
     /// and that of the leader's last request.
     /// </summary>
-    private sealed record PendingChange(long Configuration, long ComparedSince, long RequestedAt);
+    private sealed record PendingChange(long Configuration, long ComparisonsCountFrom, long LastRequestedAt);
 }

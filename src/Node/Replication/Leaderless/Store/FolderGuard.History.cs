@@ -42,6 +42,12 @@ internal sealed partial class FolderGuard
     private bool WasRecovered => options.Epoch > 1;
 
     /// <summary>
+    /// A node with an empty Raft log uses the cluster id as a placeholder for <c>nodes.HistoryId</c>. The real id has
+    /// arrived if it differs from that, or if the log has already brought a table without a leader.
+    /// </summary>
+    private bool IsHistoryIdFinal => nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
+
+    /// <summary>
     /// The histories from which the cluster's current one was recovered; null while this node does not know them.
     /// </summary>
     private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
@@ -67,13 +73,13 @@ internal sealed partial class FolderGuard
     /// <returns>Whether the folder now belongs to this history.</returns>
     public async Task<bool> AdoptAsync()
     {
-        // FormerHistory is the metadata of a folder that may be from another history. Null leaves nothing to adopt.
         if (gossip.FormerHistory is not { } former)
         {
+            // The folder's metadata names the current history.
             return true;
         }
 
-        if (FindFork(former, hasRunHere: local.HasRunUnderOlderVersion) is not { } fork)
+        if (FindFork(former, hasRunHere: local.WasServedByOlderRelease) is not { } fork)
         {
             return false;
         }
@@ -84,14 +90,10 @@ internal sealed partial class FolderGuard
         var replica = local.Open();
 
         // With an empty log, a node does not know its history's id yet, so its own folder may only have seemed foreign.
-        if (former.History != nodes.HistoryId)
+        var isReallyOfAnotherHistory = former.History != nodes.HistoryId;
+        if (isReallyOfAnotherHistory)
         {
-            await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable).ConfigureAwait(false);
-
-            // The list of dropped tables and the cached layouts also refer to table ids that may be reused.
-            await replica.ForgetDropsAsync().ConfigureAwait(false);
-            layouts.Reset();
-
+            await ForgetTablesAfterForkAsync(replica, former, fork).ConfigureAwait(false);
             await RecordIfRecoveredFromThisFolderAsync(replica).ConfigureAwait(false);
         }
 
@@ -101,6 +103,14 @@ internal sealed partial class FolderGuard
         gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
         await gossip.PersistAsync().ConfigureAwait(false);
         return true;
+    }
+
+    /// <summary>Drops the tables whose ids may be reused, and all else that refers to tables by id.</summary>
+    private async Task ForgetTablesAfterForkAsync(LocalReplica replica, FolderMetadata former, long fork)
+    {
+        await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable).ConfigureAwait(false);
+        await replica.ForgetDropsAsync().ConfigureAwait(false);
+        layouts.Reset();
     }
 
     /// <summary>
@@ -159,25 +169,15 @@ internal sealed partial class FolderGuard
     /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's, and
     /// keeps no table. The exception is this node's own folder from an older release, which keeps all.
     /// </summary>
-    /// <remarks>
-    /// The danger is to decide too early. For example, a node starts with an empty Raft log, and its own folder names
-    /// the history H. Until the log arrives, <c>nodes.HistoryId</c> is a placeholder: the cluster id. The folder looks
-    /// foreign then, and dropping its tables would be wrong. Two signs show that the id is final: it differs from the
-    /// cluster id, or the log has already brought the definition of a table without a leader.
-    /// </remarks>
-    /// <returns>
-    /// Null while <c>nodes.HistoryId</c> may still change.
-    /// </returns>
+    /// <returns>Null while <c>nodes.HistoryId</c> may still change: the folder may only look foreign.</returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
-            // Here the id equals the cluster id, so only a table shows that it is final.
-            return tables.Leaderless.Count > 0 ? SharesAll : null;
+            return IsHistoryIdFinal ? SharesAll : null;
         }
 
-        var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
-        return isHistoryIdFinal ? SharesNothing : null;
+        return IsHistoryIdFinal ? SharesNothing : null;
     }
 
     /// <summary>

@@ -18,7 +18,7 @@ internal sealed partial class LocalReplicaManager
     /// Whether a version before 0.4.0 may have run the open folder on this node since the last recovery. Such a version
     /// kept the former history's id in the folder, so that id proves nothing about its tables.
     /// </summary>
-    public bool HasRunUnderOlderVersion { get; private set; }
+    public bool WasServedByOlderRelease { get; private set; }
 
     /// <summary>
     /// Whether this node has served a folder's tables before, as opposed to the folder having been copied here. A crash

@@ -131,35 +131,32 @@ internal sealed partial class LocalReplicaManager(
         var replica = OpenFolder();
 
         // The folder names a former history if it was last written before a recovery or a restore of the cluster.
+        // FolderGuard later decides which tables of such a folder remain.
         var isOfFormerHistory =
             FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
-
-        // FolderGuard later decides which tables of such a folder remain, and needs to know this for it.
-        HasRunUnderOlderVersion = isOfFormerHistory && WasServedByOlderRelease(replica);
+        WasServedByOlderRelease = isOfFormerHistory && IsServedWithoutCurrentHistory(replica);
         TablesAtStart = [.. replica.Tables.States.Keys];
         ImportRestored(replica);
 
         // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The folder's tables count as served from now on, unless FolderGuard has yet to decide which remain. Listing
-        // those would make the next start conclude that an older release has served them.
+        // The folder's tables count as served from now on. Those of a former history must not yet, or
+        // IsServedWithoutCurrentHistory would be true at the next start.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
-
-        // Delete the temporary files of backups that a crash has interrupted.
-        Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
+        DeleteInterruptedBackups();
         return replica;
     }
 
+    private void DeleteInterruptedBackups() =>
+        Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
+
     /// <summary>
-    /// Whether a folder only seems to be of a former history, because a release before 0.4.0 has served it here since
-    /// the recovery. Those releases did not update the history's id in the folder.
+    /// Whether the list of served tables has the folder's tables, but not the id of the cluster's current history. That
+    /// is the trace of a release before 0.4.0, which recorded that id neither in the list nor in the folder. The folder
+    /// may then only seem to be of a former history.
     /// </summary>
-    /// <remarks>
-    /// The list of served tables reveals that. It has the folder's tables (<see cref="HasServed"/>), so this node has
-    /// served them. But it lacks the current history's id, which a later release would have added.
-    /// </remarks>
-    private bool WasServedByOlderRelease(LocalReplica replica) =>
+    private bool IsServedWithoutCurrentHistory(LocalReplica replica) =>
         !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
