@@ -174,7 +174,8 @@ internal sealed partial class FolderGuard
     {
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
-            return IsHistoryIdFinal ? SharesAll : null;
+            // Here the id equals the cluster id, so only a table shows that it is final.
+            return tables.Leaderless.Count > 0 ? SharesAll : null;
         }
 
         return IsHistoryIdFinal ? SharesNothing : null;
