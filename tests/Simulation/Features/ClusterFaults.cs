@@ -17,7 +17,7 @@ internal sealed class ClusterFaults(LinkedSites sites, World world)
             nodes.KillSite,
             nodes.Pause,
             nodes.Lag,
-            nodes.Elect,
+            NodeFaults.Elect,
             nodes.Compact,
             CutClients,
             DelayClients,

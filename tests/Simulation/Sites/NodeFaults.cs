@@ -43,7 +43,7 @@ internal sealed class NodeFaults(LinkedSites sites)
 
     public void Lag(SiteNode node, TimeSpan time) => node.LagsUntil = _world.Now + (time / 4);
 
-    public void Elect(SiteNode node, TimeSpan time) => node.Site.Log.Elect();
+    public static void Elect(SiteNode node, TimeSpan time) => node.Site.Log.Elect();
 
     /// <summary>Drops all history that the leader's rules let go.</summary>
     public void Compact(SiteNode node, TimeSpan time)

@@ -41,7 +41,7 @@ internal sealed class SiteFaults(
             _nodes.KillSite,
             _nodes.Pause,
             _nodes.Lag,
-            _nodes.Elect,
+            NodeFaults.Elect,
             _nodes.Compact,
             _nodes.Compact,
             MoveHome,

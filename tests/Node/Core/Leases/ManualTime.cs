@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Time.Testing;
-
 namespace RaftCluster.Tests.Node.Core.Leases;
 
 /// <summary>
