@@ -44,7 +44,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
             {
                 Random = _world.Random,
                 Clock = Time,
-                OpenLog = host.OpenLog,
+                OpenLog = OpenLog,
                 OpenStore = host.OpenStore,
                 ScheduleWrites = write => Time.After(SyncTime(), write),
             },
@@ -177,6 +177,13 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
         _world.Note($"{Host} logs: {line}");
         _world.Require(logLevel < LogLevel.Error, $"{Host} logs an error");
         _world.Require(eventId.Id != SetBackWarning || Host.WasSetBack, $"{Host} takes its own folder for an old one");
+    }
+
+    private ReplicaLog OpenLog(string folder)
+    {
+        var log = Host.OpenLog(folder);
+        log.OnStore = entry => _cluster.Stamps.CheckEntry(this, entry);
+        return log;
     }
 
     private void Close()

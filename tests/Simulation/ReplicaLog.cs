@@ -20,6 +20,9 @@ internal sealed class ReplicaLog : IRaftLog
         }
     }
 
+    /// <summary>Gets each new entry, before the replica applies it to its store.</summary>
+    public Action<ReadOnlyMemory<byte>>? OnStore { get; set; }
+
     public long FirstIndex => 1;
 
     public long LastIndex => _entries.Count;
@@ -38,6 +41,7 @@ internal sealed class ReplicaLog : IRaftLog
     {
         foreach (var entry in entries)
         {
+            OnStore?.Invoke(entry.Payload);
             Append(entry.Term, entry.Kind, entry.Payload);
         }
 

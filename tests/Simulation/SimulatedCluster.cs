@@ -26,6 +26,7 @@ internal sealed class SimulatedCluster : IDisposable
         Log = new ModelLog(this, world);
         Quorums = new ReadQuorums(this, world);
         Moves = new Moves(this, world);
+        Stamps = new Stamps(this, world);
         CompareEvery = compareEvery;
         MaxSkew = world.Chance(0.5) ? TimeSpan.Zero : world.Between(10, 5000);
     }
@@ -39,6 +40,8 @@ internal sealed class SimulatedCluster : IDisposable
     public ReadQuorums Quorums { get; }
 
     public Moves Moves { get; }
+
+    public Stamps Stamps { get; }
 
     public TimeSpan CompareEvery { get; }
 
@@ -176,6 +179,8 @@ internal sealed class SimulatedCluster : IDisposable
     private static IReadOnlyList<StoredReplicaRow> RowsOf(SimulatedNode node, long partition) =>
         ReplicaPage.Read(node.Process!.Node.Local.Open(), StorageKeyRange.Of(partition)).Rows;
 
+    private static bool IsTombstone(byte[] record) => Tombstones.IsDead(ReplicaRecord.Read(record), now: long.MaxValue);
+
     private static string KeyOf(StoredReplicaRow row) =>
         Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength));
 
@@ -261,7 +266,7 @@ internal sealed class SimulatedCluster : IDisposable
                     return $"{behind} lacks what {node} has of {table.Name}/{KeyOf(row)}";
                 }
 
-                if (forgets && holders.Contains(node) && Tombstones.IsDead(ReplicaRecord.Read(row.Record), 0))
+                if (forgets && holders.Contains(node) && IsTombstone(row.Record))
                 {
                     return $"{node} keeps the tombstone of {table.Name}/{KeyOf(row)}";
                 }

@@ -73,6 +73,9 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
 
     public ReplicaLog OpenLog(string folder) => _replicaLog ??= new ReplicaLog(folder);
 
+    /// <summary>A row's record in the open store; empty for none.</summary>
+    public ReadOnlyMemory<byte> FindRecord(byte[] storageKey) => _replicaStore!.Find(storageKey);
+
     /// <summary>Closes the replica's files, so that their folder can be copied, moved or opened anew.</summary>
     public void CloseFiles()
     {
