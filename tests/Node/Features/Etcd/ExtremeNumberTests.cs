@@ -61,6 +61,25 @@ public sealed class ExtremeNumberTests : IAsyncLifetime
         Assert.Equal(201, (await _node.PutAsync("after", "value")).Status);
     }
 
+    [Theory]
+    [InlineData("9007199254740993")]
+    [InlineData("7587850000000000123")]
+    [InlineData("9223372036854775807")]
+    public async Task Gateway_keeps_all_digits_of_an_id_that_is_a_JSON_number(string id)
+    {
+        var granted = await _node.SendAsync("POST", "/v3/lease/grant", $$"""{"TTL":600,"ID": {{id}}}""");
+        var put = await _node.SendAsync("POST", "/v3/kv/put", $$"""{"key":"YQ","lease":{{id}}}""");
+        var read = await _client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = _key });
+
+        Assert.Equal(id, granted.Json.GetProperty("ID").GetString());
+        Assert.Equal(200, put.Status);
+        Assert.Equal(id, $"{Assert.Single(read.Kvs).Lease}");
+    }
+
+    [Fact]
+    public async Task Gateway_rejects_broken_JSON_with_a_long_number() =>
+        Assert.Equal(400, (await _node.SendAsync("POST", "/v3/lease/grant", """{"ID":9007199254740993,,}""")).Status);
+
     /// <summary>Returns one copy of the message for each of its 64-bit fields, with the number in that field.</summary>
     private static List<T> WithEachNumber<T>(T message, long number)
         where T : IMessage<T>

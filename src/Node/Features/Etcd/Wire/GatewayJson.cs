@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using RaftCluster.Node.Core.Tables;
@@ -7,7 +8,7 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>Formats and parses protobuf messages in the format of etcd's JSON gateway.</summary>
-internal static class GatewayJson
+internal static partial class GatewayJson
 {
     private static readonly JsonFormatter _formatter = new(
         JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true)
@@ -17,9 +18,18 @@ internal static class GatewayJson
     /// <summary>Writes a message.</summary>
     public static string Format(IMessage message) => _formatter.Format(message);
 
-    /// <summary>Reads a message. Bytes may be in either alphabet of base64, with or without padding.</summary>
+    /// <summary>
+    /// Reads a message. Bytes may be in either alphabet of base64, with or without padding. A 64-bit integer may be a
+    /// string or a number.
+    /// </summary>
     public static IMessage Parse(string text, MessageDescriptor descriptor)
     {
+        // The library reads a number as a double, which would round a lease's id.
+        if (LongNumber().IsMatch(text))
+        {
+            return _parser.Parse(InStandardForm(text, descriptor), descriptor);
+        }
+
         try
         {
             return _parser.Parse(text, descriptor);
@@ -27,18 +37,22 @@ internal static class GatewayJson
         catch (InvalidProtocolBufferException malformed) when (malformed.InnerException is FormatException)
         {
             // The library knows only the standard alphabet, with padding.
-            return _parser.Parse(WithStandardBase64(text, descriptor), descriptor);
+            return _parser.Parse(InStandardForm(text, descriptor), descriptor);
         }
     }
 
-    /// <summary>Rewrites a message's JSON so that all its <c>bytes</c> fields are in standard base64.</summary>
-    private static string WithStandardBase64(string text, MessageDescriptor descriptor)
+    /// <summary>Finds a member whose value may be a number beyond 2^53, which has 16 digits.</summary>
+    [GeneratedRegex(@":\s*-?[0-9]{16}")]
+    private static partial Regex LongNumber();
+
+    /// <summary>Rewrites a message's JSON with its bytes in standard base64, and 64-bit integers as strings.</summary>
+    private static string InStandardForm(string text, MessageDescriptor descriptor)
     {
         using var document = JsonDocument.Parse(text);
         try
         {
             return Encoding.UTF8.GetString(
-                JsonText.Write(json => WriteStandard(json, document.RootElement, descriptor, isBytes: false))
+                JsonText.Write(json => WriteStandard(json, document.RootElement, descriptor, type: null))
             );
         }
         catch (InvalidOperationException invalidUnicode)
@@ -49,23 +63,31 @@ internal static class GatewayJson
     }
 
     /// <summary>
-    /// Copies a JSON value, and converts the base64 in it. <paramref name="message"/> is the value's protobuf type, or
-    /// null if it is no known message. <paramref name="isBytes"/> says that the value belongs to a <c>bytes</c> field.
+    /// Copies a JSON value in that form. <paramref name="message"/> is the value's protobuf type, or null if it is no
+    /// known message. <paramref name="type"/> is that of the field that it belongs to, or null if it is no known field.
     /// </summary>
-    private static void WriteStandard(Utf8JsonWriter json, JsonElement value, MessageDescriptor? message, bool isBytes)
+    private static void WriteStandard(
+        Utf8JsonWriter json,
+        JsonElement value,
+        MessageDescriptor? message,
+        FieldType? type
+    )
     {
         switch (value.ValueKind)
         {
-            case JsonValueKind.String when isBytes:
+            case JsonValueKind.String when type is FieldType.Bytes:
                 // Replace the two URL-safe characters, and pad to a multiple of four.
                 var text = value.GetString()!.Replace('-', '+').Replace('_', '/');
                 json.WriteStringValue(text.PadRight((text.Length + 3) / 4 * 4, '='));
+                break;
+            case JsonValueKind.Number when type is FieldType.Int64 or FieldType.UInt64 && IsPlainInteger(value):
+                json.WriteStringValue(value.GetRawText());
                 break;
             case JsonValueKind.Array:
                 json.WriteStartArray();
                 foreach (var item in value.EnumerateArray())
                 {
-                    WriteStandard(json, item, message, isBytes);
+                    WriteStandard(json, item, message, type);
                 }
 
                 json.WriteEndArray();
@@ -79,7 +101,7 @@ internal static class GatewayJson
                         .FirstOrDefault(known => member.NameEquals(known.Name) || member.NameEquals(known.JsonName));
                     var inner = field?.FieldType == FieldType.Message ? field.MessageType : null;
                     json.WritePropertyName(member.Name);
-                    WriteStandard(json, member.Value, inner, field?.FieldType == FieldType.Bytes);
+                    WriteStandard(json, member.Value, inner, field?.FieldType);
                 }
 
                 json.WriteEndObject();
@@ -89,4 +111,6 @@ internal static class GatewayJson
                 break;
         }
     }
+
+    private static bool IsPlainInteger(JsonElement number) => number.TryGetInt64(out _) || number.TryGetUInt64(out _);
 }
