@@ -201,6 +201,17 @@ internal static class TestSites
     public static Task HasSitesAsync(TestNode site, string sites) =>
         UntilAsync(async () => await SitesAsync(site) == sites);
 
+    /// <summary>
+    /// Waits until a site that has left the table knows that the others have noticed. Until then it takes their offers
+    /// of the table for old ones, and copies none.
+    /// </summary>
+    public static Task HasSeenItsRemovalAsync(TestNode site) =>
+        UntilAsync(() =>
+        {
+            using var rows = site.Store.Read();
+            return Task.FromResult(SiteRow.ReadAll(rows).Others.All(other => other.Copied.IsEmpty));
+        });
+
     public static async Task<string> SitesAsync(TestNode site) =>
         (await site.GetAsync(Table)).Json.TryGetProperty("sites", out var sites)
             ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
