@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
@@ -158,6 +159,13 @@ internal sealed partial class Call
         }
 
         return EndAsync(body.WrittenSpan);
+    }
+
+    /// <summary>Ends the response with a record, whose strings are escaped in the same way as those of rows.</summary>
+    public ValueTask EndJsonAsync<T>(T body, JsonTypeInfo<T> type)
+    {
+        Response.ContentType = "application/json";
+        return EndAsync(JsonText.Write(json => JsonSerializer.Serialize(json, body, type)));
     }
 
     /// <summary>A revision as an entity tag.</summary>
