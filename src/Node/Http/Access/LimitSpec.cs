@@ -28,25 +28,12 @@ internal static class LimitSpec
                 .Closed()
         );
 
-    public static EndpointSpec ListCallers()
-    {
-        var caller = Named(
-            "CallerUsage",
-            ObjectOf(
-                Required("name", Text, "The token's name, or ISSUER:SUBJECT."),
-                Required("requests", Amount, "Requests and operations that were admitted in the last minute."),
-                Required("writeBytes", Amount, "Bytes that it sent in the last minute."),
-                Required("readBytes", Amount, "Bytes of rows that were read for it in the last minute."),
-                Required("open", Amount, "What it has open now."),
-                Required("refused", Amount, "Requests that a limit rejected in the last minute.")
-            )
-        );
-        return new("listCallers", $"The {CallerAccounts.MaxReported} callers that cause the most load on this node.")
+    public static EndpointSpec ListCallers() =>
+        new("listCallers", $"The {CallerAccounts.MaxReported} callers that cause the most load on this node.")
         {
             Parameters = RequestHeaders.OfNode,
-            Responses = [new(200, "The busiest first.", Body.Json(ObjectOf(Required("items", ArrayOf(caller)))))],
+            Responses = [new(200, "The busiest first.", Body.Json(ResponseJson.Default.CallerListBody))],
         };
-    }
 
     private static Schema LimitsOf(Schema value) =>
         ObjectOf(

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Platform.Configuration;
+
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
@@ -16,22 +18,28 @@ internal static class ReadCallers
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteStartArray("items");
-            foreach (var (name, usage, open) in call.Api.Accounts.Busiest())
-            {
-                json.WriteStartObject();
-                json.WriteString("name", name);
-                json.WriteNumber("requests", usage.Requests);
-                json.WriteNumber("writeBytes", usage.WriteBytes);
-                json.WriteNumber("readBytes", usage.ReadBytes);
-                json.WriteNumber("open", open);
-                json.WriteNumber("refused", usage.Rejected);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-        });
+        var items = call
+            .Api.Accounts.Busiest()
+            .Select(static caller => new CallerUsageBody(
+                caller.Name,
+                caller.Usage.Requests,
+                caller.Usage.WriteBytes,
+                caller.Usage.ReadBytes,
+                caller.Open,
+                caller.Usage.Rejected
+            ));
+        return call.EndJsonAsync(new CallerListBody([.. items]), ResponseJson.Default.CallerListBody);
     }
 }
+
+internal sealed record CallerListBody(CallerUsageBody[] Items);
+
+[Described(Name = "CallerUsage")]
+internal sealed record CallerUsageBody(
+    [Described("The token's name, or ISSUER:SUBJECT.")] string Name,
+    [Described("Requests and operations that were admitted in the last minute.", Minimum = 0)] long Requests,
+    [Described("Bytes that it sent in the last minute.", Minimum = 0)] long WriteBytes,
+    [Described("Bytes of rows that were read for it in the last minute.", Minimum = 0)] long ReadBytes,
+    [Described("What it has open now.", Minimum = 0)] long Open,
+    [Described("Requests that a limit rejected in the last minute.", Minimum = 0)] long Refused
+);

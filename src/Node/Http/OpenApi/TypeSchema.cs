@@ -44,6 +44,17 @@ internal static class TypeSchema
                 }
         );
 
+    /// <summary>
+    /// The schema of a record with members whose type does not tell their schema, such as raw JSON. Each of
+    /// <paramref name="fields"/> describes the member of its name.
+    /// </summary>
+    public static Schema Of(JsonTypeInfo type, Field[] fields) =>
+        ObjectOf([
+            .. type.Properties.Select(member =>
+                Array.Find(fields, given => given.Name == member.Name) ?? FieldOf(member)
+            ),
+        ]);
+
     /// <summary>The schema of one member, for a request that accepts it too.</summary>
     public static Schema OfMember(JsonTypeInfo type, string name) =>
         FieldOf(type.Properties.Single(member => member.Name == name)).Schema;

@@ -2,9 +2,11 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Http.Sites;
 
 namespace RaftCluster.Node.Http;
@@ -33,6 +35,8 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(LeaseListBody))]
 [JsonSerializable(typeof(LockStateBody))]
 [JsonSerializable(typeof(LockListBody))]
+[JsonSerializable(typeof(CallerListBody))]
+[JsonSerializable(typeof(IdentityBody))]
 internal sealed partial class ResponseJson : JsonSerializerContext
 {
     /// <summary>Ends a response with a record, whose strings are escaped in the same way as those of rows.</summary>

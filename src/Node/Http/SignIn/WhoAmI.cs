@@ -1,8 +1,7 @@
-using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.OpenApi;
-using static RaftCluster.Node.Http.OpenApi.Schema;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http.SignIn;
 
@@ -25,19 +24,13 @@ internal static class WhoAmI
         var caller = call.Api.Authenticator?.Find(credentials) ?? call.Caller ?? _anyone;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("name", caller.Name);
-            if (caller.Expires is { } expires)
-            {
-                json.WriteString("expires", expires.UtcDateTime);
-            }
-
-            json.WriteStartArray("rights");
-            WriteRights(json, caller);
-            json.WriteEndArray();
-            WriteTexts(json, "ignored", caller.RuleNotes?.Ignored ?? []);
-        });
+        var body = new IdentityBody(
+            caller.Name,
+            caller.Expires?.UtcDateTime,
+            [.. RightsOf(caller)],
+            caller.RuleNotes?.Ignored.ToArray() ?? []
+        );
+        return call.EndJsonAsync(body, ResponseJson.Default.IdentityBody);
     }
 
     public static EndpointSpec Describe() =>
@@ -45,38 +38,21 @@ internal static class WhoAmI
         {
             Description = "It also responds to a JWT that no rule fits.",
             Parameters = RequestHeaders.OfNode,
-            Responses = [new(200, "The caller.", Body.Json(Named("Identity", DescribeBody())))],
+            Responses = [new(200, "The caller.", Body.Json(ResponseJson.Default.IdentityBody))],
         };
 
-    private static Schema DescribeBody() =>
-        ObjectOf(
-            Required("name", Text, "The token's name, or ISSUER:SUB for a JWT. Empty if no token is required."),
-            Optional("expires", Timestamp, "When the token expires. Absent for never."),
-            Required(
-                "rights",
-                ArrayOf(
-                    ObjectOf(
-                        Required("role", Words(Rights.Names)),
-                        Optional("on", ArrayOf(Text), "The rows that the role is limited to. Absent for all.")
-                    )
-                ),
-                "What the caller may do. The items add up."
-            ),
-            Required("ignored", ArrayOf(Text), "The values of a JWT's claims that gave no scope, each with the reason.")
-        );
-
     /// <summary>
-    /// Writes up to three items. A JWT can have different scopes (tables or key prefixes) for writing and for reading,
+    /// Returns up to three items. A JWT can have different scopes (tables or key prefixes) for writing and for reading,
     /// and the right to monitor besides.
     /// </summary>
-    private static void WriteRights(Utf8JsonWriter json, Caller caller)
+    private static IEnumerable<RightBody> RightsOf(Caller caller)
     {
         var writer = caller.AsWriter();
         var reader = caller.AsReader();
         var writes = writer.Right >= Right.Write;
         if (writes)
         {
-            WriteRight(json, writer.Right, writer.On);
+            yield return BodyOf(writer.Right, writer.On);
         }
 
         // Writing includes reading, so list only the readable scopes that the item above does not cover.
@@ -84,7 +60,7 @@ internal static class WhoAmI
         var hasRightBelowWrite = reader.Right is > Right.None and < Right.Write;
         if (hasRightBelowWrite && (!reader.IsLimited || onlyRead.Count > 0))
         {
-            WriteRight(json, reader.Right, onlyRead);
+            yield return BodyOf(reader.Right, onlyRead);
         }
 
         // A JWT that is limited to scopes may monitor only if a rule for all rows allows that, so it is listed
@@ -94,30 +70,23 @@ internal static class WhoAmI
         var mayMonitor = !reader.Without.HasFlag(Capability.Monitor);
         if (isLimitedJwtWithRights && mayMonitor)
         {
-            WriteRight(json, Right.Monitor, on: []);
+            yield return BodyOf(Right.Monitor, on: []);
         }
     }
 
-    private static void WriteRight(Utf8JsonWriter json, Right right, IReadOnlyList<Scope> on)
-    {
-        json.WriteStartObject();
-        json.WriteString("role", Rights.Text(right));
-        if (on.Count > 0)
-        {
-            WriteTexts(json, "on", on.Select(static scope => scope.ToString()));
-        }
-
-        json.WriteEndObject();
-    }
-
-    private static void WriteTexts(Utf8JsonWriter json, string name, IEnumerable<string> texts)
-    {
-        json.WriteStartArray(name);
-        foreach (var text in texts)
-        {
-            json.WriteStringValue(text);
-        }
-
-        json.WriteEndArray();
-    }
+    private static RightBody BodyOf(Right right, IReadOnlyList<Scope> on) =>
+        new(Rights.Text(right), on.Count > 0 ? [.. on.Select(static scope => scope.ToString())] : null);
 }
+
+[Described(Name = "Identity")]
+internal sealed record IdentityBody(
+    [Described("The token's name, or ISSUER:SUB for a JWT. Empty if no token is required.")] string Name,
+    [Described("When the token expires. Absent for never.")] DateTime? Expires,
+    [Described("What the caller may do. The items add up.")] RightBody[] Rights,
+    [Described("The values of a JWT's claims that gave no scope, each with the reason.")] string[] Ignored
+);
+
+internal sealed record RightBody(
+    [Described(Values = ["monitor", "read", "write", "admin", "site"])] string Role,
+    [Described("The rows that the role is limited to. Absent for all.")] string[]? On
+);

@@ -40,37 +40,7 @@ internal static class PostUpload
     public static ValueTask WriteResponseAsync(Call call, Uploaded upload)
     {
         call.SetHeaders(StatusCodes.Status200OK, upload.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteNumber("revision", upload.Revision);
-            json.WriteStartArray("refused");
-            foreach (var rejection in upload.Rejections)
-            {
-                // A rejection has the index of its write in the upload, and that of the first rejected row in the
-                // write.
-                var write = upload.Writes[rejection.Write];
-                json.WriteStartObject();
-                json.WriteString("id", write.Id);
-                json.WriteString("code", HttpCodes.Text(UploadWrite.CodeOf(rejection.Kind)).Code);
-                json.WriteString("table", write.Rows[rejection.Row].Table);
-                json.WriteString("key", write.Rows[rejection.Row].Key);
-                json.WriteStartArray("columns");
-                foreach (var column in rejection.Columns)
-                {
-                    json.WriteStringValue(column);
-                }
-
-                json.WriteEndArray();
-                if (rejection.Detail.Length > 0)
-                {
-                    json.WriteString("detail", rejection.Detail);
-                }
-
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-        });
+        return call.EndJsonAsync(UploadResultBody.Of(upload), UploadJson.Default.UploadResultBody);
     }
 
     /// <summary>

@@ -2,7 +2,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.StateMachine;
 using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Features.Devices;
@@ -44,30 +43,6 @@ internal static class UploadSpec
         )
     );
 
-    private static readonly Schema _result = Named(
-        "UploadResult",
-        ObjectOf(
-            Required("revision", Long),
-            Required(
-                "refused",
-                ArrayOf(
-                    ObjectOf(
-                        Required("id", Text),
-                        Required("code", WordsOf<RejectionKind>()),
-                        Required("table", Text),
-                        Required("key", Text, "The write's first row that was rejected."),
-                        Required(
-                            "columns",
-                            ArrayOf(Text),
-                            "With conflict: the columns that another writer has changed."
-                        ),
-                        Optional("detail", Text)
-                    )
-                )
-            )
-        )
-    );
-
     public static EndpointSpec Post() =>
         new("upload", "Merges the writes that a device made offline.")
         {
@@ -80,7 +55,12 @@ internal static class UploadSpec
             Body = Body.Json(_upload),
             Responses =
             [
-                new(200, "All writes were applied but those listed.", Body.Json(_result), ResponseHeaders.Replayed),
+                new(
+                    200,
+                    "All writes were applied but those listed.",
+                    Body.Json(UploadJson.Default.UploadResultBody),
+                    ResponseHeaders.Replayed
+                ),
             ],
             Problems =
             [

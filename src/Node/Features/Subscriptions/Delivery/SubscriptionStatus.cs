@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -22,45 +23,46 @@ internal sealed record SubscriptionStatus
 
     public required JsonElement Definition { get; init; }
 
-    /// <summary>The name of the token that owns it.</summary>
+    [Described("The token that owns it.")]
     public string? Owner { get; init; }
 
     public required SubscriptionState State { get; init; }
 
-    /// <summary>Why it is not active.</summary>
+    [Described("Why it is not active.")]
     public string? Reason { get; init; }
 
-    /// <summary>The oldest revision with unfinished events, or else the first that was not read.</summary>
+    [Described("The oldest revision with unfinished events, or else the first that was not read.")]
     public required long Next { get; init; }
 
     public required SubscriptionLag Lag { get; init; }
 
-    /// <summary>The unfinished events that the leader has read so far.</summary>
+    [Described("The unfinished events that the leader has read so far.")]
     public int Open { get; init; }
 
-    /// <summary>How many of the open events workers have claimed.</summary>
+    [Described("Those that a worker or a request has.")]
     public int Claimed { get; init; }
 
-    /// <summary>How many of the open events have had a failed attempt.</summary>
+    [Described("Those that have failed before.")]
     public int Retrying { get; init; }
 
-    /// <summary>The number of its dead letters.</summary>
+    [Described("Its dead letters.")]
     public int Dead { get; init; }
 
-    /// <summary>Their total size.</summary>
+    [Described("The length of their events.")]
     public long DeadBytes { get; init; }
 
-    /// <summary>The history that it keeps from being compacted; null when it holds none.</summary>
+    [Described("The oldest revision that it keeps readable, its age, and the age at which that ends.")]
     public HistoryHeld? Held { get; init; }
 
-    /// <summary>What a lost subscription has missed; null otherwise.</summary>
+    [Described("For a lost subscription, the revisions that were dropped.")]
     public MissedRevisions? Missed { get; init; }
 
-    /// <summary>For how long every attempt has failed; null when it is not failing.</summary>
+    [Described("For how long every attempt has failed.")]
     public double? FailingSeconds { get; init; }
 
     public string? LastFailure { get; init; }
 
+    [Described("Counted since this leader loaded this definition.")]
     public required AttemptCounts Attempts { get; init; }
 }
 

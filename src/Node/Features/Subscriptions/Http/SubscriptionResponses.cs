@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Configuration;
 
@@ -27,26 +28,14 @@ internal static class SubscriptionResponses
         });
     }
 
-    public static ValueTask WriteResponseAsync(Call call, SubscriptionFound found)
-    {
-        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return ResponseJson.EndAsync(call, found.Status, StatusJson.Default.SubscriptionStatus);
-    }
+    public static ValueTask WriteResponseAsync(Call call, SubscriptionFound found) =>
+        OkAsync(call, found.Status, StatusJson.Default.SubscriptionStatus);
 
     public static ValueTask WriteResponseAsync(Call call, SubscriptionsListed listed) =>
         OkAsync(
             call,
-            json =>
-            {
-                json.WriteNumber("revision", call.Api.Store.Applied.Revision);
-                json.WriteStartArray("items");
-                foreach (var status in listed.Items)
-                {
-                    JsonSerializer.Serialize(json, status, StatusJson.Default.SubscriptionStatus);
-                }
-
-                json.WriteEndArray();
-            }
+            new SubscriptionListBody(call.Api.Store.Applied.Revision, listed.Items),
+            StatusJson.Default.SubscriptionListBody
         );
 
     public static ValueTask WriteResponseAsync(Call call, EventsTaken taken) =>
@@ -76,20 +65,13 @@ internal static class SubscriptionResponses
         );
 
     public static ValueTask WriteResponseAsync(Call call, ClaimUpdated claim) =>
-        OkAsync(
-            call,
-            json =>
-            {
-                json.WriteNumber("claim", claim.Claim);
-                if (claim.Until is { } until)
-                {
-                    json.WriteString("until", Duration.Format(until));
-                }
-
-                // The number of events that the claim still covers.
-                json.WriteNumber("open", claim.Open);
-            }
-        );
+        claim.Until is { } until
+            ? OkAsync(
+                call,
+                new ExtendedBody(claim.Claim, Duration.Format(until), claim.Open),
+                StatusJson.Default.ExtendedBody
+            )
+            : OkAsync(call, new SettledBody(claim.Claim, claim.Open), StatusJson.Default.SettledBody);
 
     /// <summary>Writes a page of dead letters.</summary>
     public static ValueTask WriteResponseAsync(Call call, LettersListed page) =>
@@ -118,21 +100,37 @@ internal static class SubscriptionResponses
             }
         );
 
-    private static ValueTask OkAsync(Call call, Action<Utf8JsonWriter> write)
+    private static ValueTask OkAsync<T>(Call call, T body, JsonTypeInfo<T> type)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return call.EndJsonAsync(write);
+        return call.EndJsonAsync(body, type);
     }
 }
+
+internal sealed record SubscriptionListBody(long Revision, IReadOnlyList<SubscriptionStatus> Items);
+
+internal sealed record SettledBody(
+    [Described(SubscriptionSpec.ClaimNumber, Minimum = 1)] long Claim,
+    [Described("The events still claimed.")] int Open
+);
+
+internal sealed record ExtendedBody(
+    [Described(SubscriptionSpec.ClaimNumber, Minimum = 1)] long Claim,
+    [Described(IsDuration = true)] string Until,
+    int Open
+);
 
 /// <summary>Writes a state in lower case.</summary>
 internal sealed class StateConverter() : JsonStringEnumConverter<SubscriptionState>(JsonNamingPolicy.CamelCase);
 
-/// <summary>The JSON serializer context for a subscription's status.</summary>
+/// <summary>The JSON serializer context for the status of subscriptions and claims.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     Converters = [typeof(StateConverter)]
 )]
 [JsonSerializable(typeof(SubscriptionStatus))]
+[JsonSerializable(typeof(SubscriptionListBody))]
+[JsonSerializable(typeof(SettledBody))]
+[JsonSerializable(typeof(ExtendedBody))]
 internal sealed partial class StatusJson : JsonSerializerContext;

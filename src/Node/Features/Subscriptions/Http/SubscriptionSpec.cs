@@ -12,6 +12,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 internal static class SubscriptionSpec
 {
+    public const string ClaimNumber = "The claim's number, as take returned it.";
+
     private const string Rights =
         "A token must be able to read all rows that it covers. To take events or change it, "
         + "the token must also own it, or be able to write those rows. A push needs admin.";
@@ -19,11 +21,7 @@ internal static class SubscriptionSpec
     private static readonly Parameter _name = InPath("name", Identifier, "The subscription's name.");
     private static readonly Parameter[] _ofLeader = [_name, .. RequestHeaders.OfLeader];
     private static readonly Parameter[] _ofWrite = [_name, .. RequestHeaders.OfWrites];
-    private static readonly Field _claim = Required(
-        "claim",
-        Long.AtLeast(1),
-        "The claim's number, as take returned it."
-    );
+    private static readonly Field _claim = Required("claim", Long.AtLeast(1), ClaimNumber);
     private static readonly Field _secret = Optional(
         "secret",
         Text,
@@ -112,36 +110,10 @@ internal static class SubscriptionSpec
 
     private static readonly Schema _status = Named(
         "Subscription",
-        ObjectOf([
-            .. _head,
-            Optional("owner", Text, "The token that owns it."),
-            Required("state", WordsOf<SubscriptionState>()),
-            Optional("reason", Text, "Why it is not active."),
-            Required("next", Long, "The oldest revision with unfinished events, or else the first that was not read."),
-            Required("lag", ObjectOf(Required("revisions", Long), Required("seconds", Number))),
-            Required("open", Int, "The unfinished events that the leader has read so far."),
-            Required("claimed", Int, "Those that a worker or a request has."),
-            Required("retrying", Int, "Those that have failed before."),
-            Required("dead", Int, "Its dead letters."),
-            Required("deadBytes", Long, "The length of their events."),
-            Optional(
-                "held",
-                ObjectOf(Required("from", Long), Required("seconds", Number), Required("limitSeconds", Number)),
-                "The oldest revision that it keeps readable, its age, and the age at which that ends."
-            ),
-            Optional(
-                "missed",
-                ObjectOf(Required("from", Long), Required("to", Long)),
-                "For a lost subscription, the revisions that were dropped."
-            ),
-            Optional("failingSeconds", Number, "For how long every attempt has failed."),
-            Optional("lastFailure", Text),
-            Required(
-                "attempts",
-                ObjectOf(Required("delivered", Long), Required("failed", Long), Required("dead", Long)),
-                "Counted since this leader loaded this definition."
-            ),
-        ])
+        TypeSchema.Of(
+            StatusJson.Default.SubscriptionStatus,
+            [.. _head, Required("state", WordsOf<SubscriptionState>())]
+        )
     );
 
     private static readonly Schema _event = Named(
@@ -243,11 +215,7 @@ internal static class SubscriptionSpec
         OfLeader(
             "settleEvents",
             "Finishes events of a claim, or gives them back. Those that are not named stay claimed.",
-            new(
-                200,
-                "It is saved, now or before.",
-                Body.Json(ObjectOf(_claim, Required("open", Int, "The events still claimed.")))
-            )
+            new(200, "It is saved, now or before.", Body.Json(StatusJson.Default.SettledBody))
         ) with
         {
             Body = Body.Json(
@@ -286,11 +254,7 @@ internal static class SubscriptionSpec
         OfLeader(
             "extendClaim",
             "Gives a claim its full time again.",
-            new(
-                200,
-                "The claim was extended.",
-                Body.Json(ObjectOf(_claim, Required("until", Period), Required("open", Int)))
-            )
+            new(200, "The claim was extended.", Body.Json(StatusJson.Default.ExtendedBody))
         ) with
         {
             Body = Body.Json(ObjectOf(_claim).Closed()),
