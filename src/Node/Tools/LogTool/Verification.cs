@@ -1,7 +1,8 @@
-using System.Text.Encodings.Web;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
@@ -116,61 +117,26 @@ internal sealed class Verification
     /// <summary>Prints the result as one JSON object on one line.</summary>
     public void WriteJson(Stream output)
     {
-        using (
-            var json = new Utf8JsonWriter(
-                output,
-                new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
-            )
-        )
-        {
-            json.WriteStartObject();
-            json.WriteBoolean("sound", IsSound);
-            json.WriteString("folder", _folder);
-            json.WriteNumber("segments", _totals.Segments);
-            json.WriteNumber("void", _totals.Void);
-            json.WriteNumber("records", _totals.Records);
-            json.WriteNumber("replaced", _totals.Replaced);
-            WriteNumber(json, "firstIndex", _checker.FirstIndex == 0 ? null : _checker.FirstIndex);
-            WriteNumber(json, "firstTerm", _checker.FirstIndex == 0 ? null : _checker.FirstTerm);
-            WriteNumber(json, "lastIndex", _checker.LastIndex == 0 ? null : _checker.LastIndex);
-            WriteNumber(json, "lastTerm", _checker.LastIndex == 0 ? null : _checker.LastTerm);
-            WriteNumber(json, "voteTerm", _voteTerm);
-            if (_torn is { } torn)
-            {
-                json.WriteStartObject("torn");
-                json.WriteString("file", torn.File);
-                json.WriteNumber("offset", torn.Offset);
-                json.WriteEndObject();
-            }
-
-            json.WriteStartArray("damage");
-            foreach (var (finding, index, _) in _damage)
-            {
-                json.WriteStartObject();
-                json.WriteString("file", finding.File);
-                json.WriteNumber("offset", finding.Offset);
-                WriteNumber(json, "index", index);
-                json.WriteString("what", ((LogFinding.Damaged)finding).What);
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
+        var (hasFirst, hasLast) = (_checker.FirstIndex != 0, _checker.LastIndex != 0);
+        var report = new VerificationOutput(
+            IsSound,
+            _folder,
+            _totals.Segments,
+            _totals.Void,
+            _totals.Records,
+            _totals.Replaced,
+            hasFirst ? _checker.FirstIndex : null,
+            hasFirst ? _checker.FirstTerm : null,
+            hasLast ? _checker.LastIndex : null,
+            hasLast ? _checker.LastTerm : null,
+            _voteTerm,
+            _torn is { } torn ? new TornOutput(torn.File, torn.Offset) : null,
+            [.. _damage.Select(DamageOutput.Of)]
+        );
+        output.Write(
+            JsonText.Write(json => JsonSerializer.Serialize(json, report, LogToolJson.Default.VerificationOutput))
+        );
         output.WriteByte((byte)'\n');
-    }
-
-    private static void WriteNumber(Utf8JsonWriter json, string name, long? number)
-    {
-        if (number is { } value)
-        {
-            json.WriteNumber(name, value);
-        }
-        else
-        {
-            json.WriteNull(name);
-        }
     }
 
     // Adds one finding of the scan to the totals, or to the damage.
@@ -260,3 +226,32 @@ internal sealed class Verification
     private void AddDamage(string file, long offset, string what, long? index) =>
         _damage.Add(new LogStep(new LogFinding.Damaged(file, offset, what), index));
 }
+
+/// <summary>The output of <c>log verify --json</c>.</summary>
+internal sealed record VerificationOutput(
+    bool Sound,
+    string Folder,
+    long Segments,
+    long Void,
+    long Records,
+    long Replaced,
+    long? FirstIndex,
+    long? FirstTerm,
+    long? LastIndex,
+    long? LastTerm,
+    long? VoteTerm,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] TornOutput? Torn,
+    DamageOutput[] Damage
+);
+
+internal sealed record TornOutput(string File, long Offset);
+
+internal sealed record DamageOutput(string File, long Offset, long? Index, string What)
+{
+    public static DamageOutput Of(LogStep step) =>
+        new(step.Finding.File, step.Finding.Offset, step.Index, ((LogFinding.Damaged)step.Finding).What);
+}
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(VerificationOutput))]
+internal sealed partial class LogToolJson : JsonSerializerContext;

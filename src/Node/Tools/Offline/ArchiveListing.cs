@@ -12,7 +12,8 @@ internal static class ArchiveListing
     {
         if (asJson)
         {
-            output.WriteLine(Json(histories));
+            var archive = new ArchiveOutput([.. histories.Select(HistoryOutput.Of)]);
+            output.WriteLine(OfflineJson.Format(archive, OfflineJson.Default.ArchiveOutput));
             return;
         }
 
@@ -28,30 +29,19 @@ internal static class ArchiveListing
             history.Ranges.ForEach(range => output.WriteLine($"  {range}"));
         }
     }
+}
 
-    private static string Json(List<ArchivedHistory> histories) =>
-        OfflineJson.Write(json =>
-        {
-            json.WriteStartArray("histories");
-            foreach (var history in histories)
-            {
-                json.WriteStartObject();
-                json.WriteString("name", history.Name);
-                json.WriteStartArray("ranges");
-                foreach (var range in history.Ranges)
-                {
-                    json.WriteStartObject();
-                    json.WriteNumber("from", range.From);
-                    json.WriteNumber("to", range.To);
-                    json.WriteString("fromTime", RestorableRange.Format(range.FromTime));
-                    json.WriteString("toTime", RestorableRange.Format(range.ToTime));
-                    json.WriteEndObject();
-                }
+/// <summary>The output of <c>backup list --json</c>.</summary>
+internal sealed record ArchiveOutput(HistoryOutput[] Histories);
 
-                json.WriteEndArray();
-                json.WriteEndObject();
-            }
+internal sealed record HistoryOutput(string Name, RangeOutput[] Ranges)
+{
+    public static HistoryOutput Of(ArchivedHistory history) =>
+        new(history.Name, [.. history.Ranges.Select(RangeOutput.Of)]);
+}
 
-            json.WriteEndArray();
-        });
+internal sealed record RangeOutput(long From, long To, string FromTime, string ToTime)
+{
+    public static RangeOutput Of(RestorableRange range) =>
+        new(range.From, range.To, RestorableRange.Format(range.FromTime), RestorableRange.Format(range.ToTime));
 }

@@ -191,18 +191,8 @@ internal static class RecoverCommand
     {
         if (asJson)
         {
-            output.WriteLine(
-                OfflineJson.Write(json =>
-                {
-                    json.WriteBoolean("done", done);
-                    if (recovery.RaisedTo is { } raised)
-                    {
-                        json.WriteNumber("raisedTo", raised);
-                    }
-
-                    RecoveryReport.Write(json, recovery);
-                })
-            );
+            var report = new RecoverOutput(done, recovery.RaisedTo, RecoveryReport.Describe(recovery));
+            output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RecoverOutput));
         }
     }
 }

@@ -279,18 +279,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         return originalsFolder;
     }
 
-    private byte[] DescribeAsJson(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) =>
-        System.Text.Encoding.UTF8.GetBytes(
-            OfflineJson.Write(json =>
-            {
-                json.WriteString("recoveredAt", now);
-                json.WriteString("product", Product.Version);
-                json.WriteString("clusterId", identity.ClusterId);
-                json.WriteNumber("epoch", identity.Epoch);
-                json.WriteString("chosen", chosen.Path);
-                RecoveryReport.Write(json, this);
-            }) + "\n"
-        );
+    private byte[] DescribeAsJson(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now)
+    {
+        var folders = RecoveryReport.Describe(this);
+        var note = new RecoveryNote(now, Product.Version, identity.ClusterId, identity.Epoch, chosen.Path, folders);
+        return System.Text.Encoding.UTF8.GetBytes(OfflineJson.Format(note, OfflineJson.Default.RecoveryNote) + "\n");
+    }
 
     private static string DescribeHistory(SurvivingFolder folder) =>
         folder.Lineage is { HasWrites: true } lineage

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -69,41 +69,25 @@ internal static class RecoveryReport
         }
     }
 
-    /// <summary>Writes the report as JSON.</summary>
-    public static void Write(Utf8JsonWriter json, Recovery recovery)
-    {
-        json.WriteStartArray("folders");
-        foreach (var folder in recovery.Folders)
-        {
-            json.WriteStartObject();
-            json.WriteString("folder", folder.Path);
-            json.WriteBoolean("newest", IsChosen(recovery, folder));
-            json.WriteBoolean("usable", folder.IsUsable);
-            json.WriteString("node", folder.Identity?.Node);
-            json.WriteString("clusterId", folder.Identity?.ClusterId);
-            json.WriteNumber("epoch", folder.Identity?.Epoch ?? 0);
-            json.WriteNumber("currentTerm", folder.Term);
-            json.WriteNumber("lastIndex", folder.Last.Index);
-            json.WriteNumber("lastTerm", folder.Last.Term);
-            if (folder.Rows is { } rows)
-            {
-                json.WriteStartObject("rows");
-                OfflineJson.Write(json, rows.Position);
-                json.WriteEndObject();
-            }
-
-            json.WriteStartArray("faults");
-            foreach (var problem in folder.Problems)
-            {
-                json.WriteStringValue(problem);
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-    }
+    /// <summary>Returns the report for the JSON output.</summary>
+    public static FolderOutput[] Describe(Recovery recovery) =>
+        [
+            .. recovery.Folders.Select(folder => new FolderOutput(
+                folder.Path,
+                Newest: IsChosen(recovery, folder),
+                Usable: folder.IsUsable,
+                folder.Identity?.Node,
+                folder.Identity?.ClusterId,
+                folder.Identity?.Epoch ?? 0,
+                CurrentTerm: folder.Term,
+                LastIndex: folder.Last.Index,
+                LastTerm: folder.Last.Term,
+                Rows: folder.Rows is { Position: var at }
+                    ? new PositionOutput(at.Revision, at.Index, at.Term, at.StateHash.ToString())
+                    : null,
+                Faults: [.. folder.Problems]
+            )),
+        ];
 
     /// <summary>
     /// Whether a folder is the one to recover from: the newest usable one. If the history of another folder diverges
@@ -112,3 +96,32 @@ internal static class RecoveryReport
     private static bool IsChosen(Recovery recovery, SurvivingFolder folder) =>
         folder == recovery.Newest && recovery.Diverged is [];
 }
+
+/// <summary>The output of <c>recover --json</c>.</summary>
+internal sealed record RecoverOutput(bool Done, long? RaisedTo, FolderOutput[] Folders);
+
+/// <summary>The file <c>recovery.json</c>, which tells operators later what a recovery found and chose.</summary>
+internal sealed record RecoveryNote(
+    DateTimeOffset RecoveredAt,
+    string Product,
+    string ClusterId,
+    int Epoch,
+    string Chosen,
+    FolderOutput[] Folders
+);
+
+internal sealed record FolderOutput(
+    string Folder,
+    bool Newest,
+    bool Usable,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Node,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? ClusterId,
+    int Epoch,
+    long CurrentTerm,
+    long LastIndex,
+    long LastTerm,
+    PositionOutput? Rows,
+    string[] Faults
+);
+
+internal sealed record PositionOutput(long Revision, long Index, long Term, string StateHash);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Platform.Configuration;
 
@@ -49,23 +50,24 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
     public void PrintJson(TextWriter output)
     {
         var (position, identity, raisedTo) = restored;
-        var data = Path.GetFullPath(restore.Data);
-        output.WriteLine(
-            OfflineJson.Write(json =>
-            {
-                json.WriteString("data", data);
-                json.WriteString("node", identity.Node);
-                json.WriteString("cluster", identity.Cluster);
-                json.WriteString("clusterId", identity.ClusterId);
-                json.WriteNumber("epoch", identity.Epoch);
-                OfflineJson.Write(json, position);
-                VerifiedBackup.Write(json, restored.Leaderless);
-                if (raisedTo is { } revision)
-                {
-                    json.WriteNumber("raisedTo", revision);
-                }
-            })
+        var leaderless = restored.Leaderless.ToDictionary(
+            table => table.Name,
+            table => new LeaderlessOutput(table.Rows, table.File)
         );
+        var report = new RestoreOutput(
+            Path.GetFullPath(restore.Data),
+            identity.Node,
+            identity.Cluster,
+            identity.ClusterId,
+            identity.Epoch,
+            position.Revision,
+            position.Index,
+            position.Term,
+            position.StateHash.ToString(),
+            leaderless.Count > 0 ? leaderless : null,
+            raisedTo
+        );
+        output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RestoreOutput));
     }
 
     /// <summary>Prints the result for people, with the commands that start the new cluster.</summary>
@@ -112,3 +114,24 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
     }
 }
+
+/// <summary>The output of <c>backup restore --json</c>.</summary>
+internal sealed record RestoreOutput(
+    string Data,
+    string Node,
+    string Cluster,
+    string ClusterId,
+    int Epoch,
+    long Revision,
+    long Index,
+    long Term,
+    string StateHash,
+    Dictionary<string, LeaderlessOutput>? Leaderless,
+    long? RaisedTo
+);
+
+/// <summary>A table without a leader, and the backup that it comes from; null if none has its rows.</summary>
+internal sealed record LeaderlessOutput(
+    long Rows,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? File
+);

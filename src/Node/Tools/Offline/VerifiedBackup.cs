@@ -1,6 +1,7 @@
 using System.Globalization;
-using System.Text.Json;
+using System.Text;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -68,33 +69,11 @@ internal static class VerifiedBackup
         }
     }
 
-    /// <summary>
-    /// Writes as JSON which backup each table without a leader comes from; nothing if there is no such table.
-    /// </summary>
-    public static void Write(Utf8JsonWriter json, IReadOnlyList<RestoredTable> leaderless)
-    {
-        if (leaderless.Count == 0)
-        {
-            return;
-        }
-
-        json.WriteStartObject("leaderless");
-        foreach (var table in leaderless)
-        {
-            json.WriteStartObject(table.Name);
-            json.WriteNumber("rows", table.Rows);
-            json.WriteString("file", table.File);
-            json.WriteEndObject();
-        }
-
-        json.WriteEndObject();
-    }
-
     private static void Print(bool asJson, TextWriter output, Verified verified)
     {
         if (asJson)
         {
-            output.WriteLine(Json(verified));
+            output.WriteLine(Encoding.UTF8.GetString(Json(verified)));
             return;
         }
 
@@ -154,9 +133,11 @@ internal static class VerifiedBackup
         );
     }
 
-    private static string Json(Verified verified) =>
-        OfflineJson.Write(json =>
+    // This is not a record, because each header is copied in as the JSON that a backup file stores.
+    private static byte[] Json(Verified verified) =>
+        JsonText.Write(json =>
         {
+            json.WriteStartObject();
             json.WriteBoolean("sound", true);
             json.WriteStartArray("backups");
             foreach (var (input, header) in verified.Backups)
@@ -175,7 +156,10 @@ internal static class VerifiedBackup
                 json.WriteNumber("segments", verified.Segments);
             }
 
-            OfflineJson.Write(json, verified.Position);
+            json.WriteNumber("revision", verified.Position.Revision);
+            json.WriteNumber("index", verified.Position.Index);
+            json.WriteNumber("term", verified.Position.Term);
+            json.WriteString("stateHash", verified.Position.StateHash.ToString());
             if (verified.Survey is { } survey)
             {
                 json.WriteStartObject("tables");
@@ -187,6 +171,8 @@ internal static class VerifiedBackup
                 json.WriteEndObject();
                 json.WriteNumber("versions", survey.Versions);
             }
+
+            json.WriteEndObject();
         });
 
     /// <summary>
