@@ -18,7 +18,9 @@ public static class ExitCodes
     /// </summary>
     public const int PreconditionFailed = 3;
 
-    /// <summary>No node could be reached, or there is no leader: nothing changed.</summary>
+    /// <summary>
+    /// No node could be reached, there is no leader, or a rate limit outlasted the timeout: nothing changed.
+    /// </summary>
     public const int Unavailable = 4;
 
     /// <summary>Whether the write was applied is unknown.</summary>
@@ -59,7 +61,10 @@ public static class ExitCodes
         (NotFound, "there is no such row, table, lease or lock, or the lock is not held"),
         (Usage, "the command line is wrong"),
         (PreconditionFailed, "the precondition or the fence does not hold, and nothing changed (txn: 'else' was done)"),
-        (Unavailable, "no node could be reached, or there is no leader; nothing changed"),
+        (
+            Unavailable,
+            "no node could be reached, there is no leader, or a rate limit outlasted the timeout; nothing changed"
+        ),
         (
             OutcomeUnknown,
             "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"

@@ -47,11 +47,11 @@ internal sealed record Failure(
                 "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."
             ),
             // With a problem, a node has responded but could not serve the request. Without one, none was reached.
-            ClusterUnavailableException { Problem: not null } unavailable => new(
+            ClusterUnavailableException { Problem: { } problem } unavailable => new(
                 ExitCodes.Unavailable,
                 unavailable.Code ?? "unavailable",
                 unavailable.Message,
-                "A majority of the nodes must run; 'raftctl status' shows which do."
+                UnavailableHint(problem)
             ),
             ClusterUnavailableException unreachable => new(
                 ExitCodes.Unavailable,
@@ -143,6 +143,17 @@ internal sealed record Failure(
 
         return null;
     }
+
+    /// <summary>Returns advice for when a node responded, but did not serve the request within the timeout.</summary>
+    private static string UnavailableHint(Problem problem) =>
+        problem switch
+        {
+            { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
+                + "'raftctl token set' changes a token's limits.",
+            // Without that code, the response is from something else, such as a proxy.
+            { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
+            _ => "A majority of the nodes must run; 'raftctl status' shows which do.",
+        };
 
     /// <summary>Returns advice for when no node could be reached.</summary>
     private static string UnreachableHint(ClusterUnavailableException unreachable)

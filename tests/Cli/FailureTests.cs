@@ -1,0 +1,22 @@
+using RaftCluster.Cli;
+using RaftCluster.Client;
+
+namespace RaftCluster.Tests.Cli;
+
+public sealed class FailureTests
+{
+    [Theory]
+    [InlineData(429, "rate-limited", "The caller has reached its limit.")]
+    [InlineData(429, null, "There are too many requests.")]
+    [InlineData(503, "no-leader", "A majority of the nodes must run")]
+    public void Hint_of_exit_code_4_names_why_the_request_was_not_served(int status, string? code, string hint)
+    {
+        var problem = new Problem { Status = status, Code = code };
+
+        var failure = Failure.Of(new ClusterUnavailableException(problem, endpoint: null));
+
+        Assert.NotNull(failure);
+        Assert.Equal(ExitCodes.Unavailable, failure.ExitCode);
+        Assert.StartsWith(hint, failure.Hint, StringComparison.Ordinal);
+    }
+}
