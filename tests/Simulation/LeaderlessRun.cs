@@ -1,7 +1,8 @@
 namespace RaftCluster.Tests.Simulation;
 
 /// <summary>
-/// What a run has much of. With a little of everything, the faults hold up the very work that they should meet.
+/// The kind of activity that a run concentrates on. If every run had all kinds of faults, they would block most moves,
+/// membership changes and repairs, and so a fault would rarely happen during one of those.
 /// </summary>
 internal enum Focus
 {

@@ -130,8 +130,9 @@ internal sealed class AttemptTimer : IDisposable
 
         var lastProgressAt = Volatile.Read(ref _lastProgressAt);
         var elapsed = Time.GetElapsedTime(StartedAt);
-        // Buffers and proxies hide the progress of an upload's last part. So while a slow link could still be carrying
-        // the body, any sign of life from the node counts as activity.
+        // The last bytes of a body can still be in a socket buffer or a proxy after the client has written them, so the
+        // client can't see when an upload ends. It assumes the slowest rate: 100 KiB may take 100 s. During that time,
+        // any response from this node, also to another request, restarts the idle timeout.
         var mayBeUploading = elapsed.TotalSeconds < Volatile.Read(ref _uploadLength) / MinUploadRate;
         var activeAt = mayBeUploading ? Math.Max(lastProgressAt, _monitor.LastReceivedAt(_endpoint)) : lastProgressAt;
 

@@ -47,7 +47,8 @@ internal static class UpdateMerge
             return [state];
         }
 
-        // 1. What is new: the items that no row has yet, and all removals.
+        // 1. Build one update from the items (inserted content) that are not stored yet, and from all of the state's
+        // removals (deleted content). Split that update if it is too long for one row.
         var unstoredItems = Join([state.Bytes], known: stored);
         var unstored = WithOutline(unstoredItems.Build(UpdateBuilder.Encode(state.Outline.Removals)));
         List<DocumentUpdate> parts =
