@@ -17,13 +17,17 @@ internal sealed class UnreadBytes(Reservation memory)
 
     // The counts of each open request, by its HTTP/2 stream id. It is also the lock.
     private readonly Dictionary<int, Counts> _streams = [];
+
+    // The requests that ended before their headers were counted. Kestrel starts the requests in a block of input before
+    // it reports that block as consumed, so this holds at most those of one block.
+    private readonly HashSet<int> _endedEarly = [];
     private long _total;
     private TaskCompletionSource? _bytesRead;
 
     /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
     public bool IsReserved => Volatile.Read(ref _total) <= UnchargedBytes + memory.Amount;
 
-    /// <summary>Counts the memory of a request's headers, until the request ends.</summary>
+    /// <summary>Counts the memory of a request's headers, until the request ends. It may have ended already.</summary>
     /// <param name="stream">The request's stream.</param>
     /// <param name="bytes">Their size.</param>
     /// <param name="isNew">Whether they begin the request.</param>
@@ -31,7 +35,7 @@ internal sealed class UnreadBytes(Reservation memory)
     {
         lock (_streams)
         {
-            if (_streams.TryGetValue(stream, out var counts) || isNew)
+            if (_streams.TryGetValue(stream, out var counts) || (isNew && !_endedEarly.Remove(stream)))
             {
                 Set(stream, counts, counts with { Headers = counts.Headers + bytes });
             }
@@ -70,6 +74,10 @@ internal sealed class UnreadBytes(Reservation memory)
             if (_streams.Remove(stream, out var counts))
             {
                 Change(-counts.Unread);
+            }
+            else
+            {
+                _ = _endedEarly.Add(stream);
             }
         }
     }
