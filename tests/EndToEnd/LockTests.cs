@@ -71,8 +71,8 @@ public sealed class LockTests : ClusterTests
     }
 
     /// <summary>
-    /// The holder is <c>raftctl lock</c> with a command. Paused past its lease it can't stop the command, which goes on
-    /// and believes to hold the lock: what it writes is refused for its fence, and raftctl says so once it wakes up.
+    /// The holder is <c>raftctl lock</c> with a command. It loses the lock while paused, so the command goes on and
+    /// believes to hold the lock: what it writes is refused for its fence, and raftctl says so once it wakes up.
     /// </summary>
     [Fact]
     public async Task A_command_whose_paused_raftctl_lost_the_lock_can_not_write_any_more()
@@ -81,7 +81,12 @@ public sealed class LockTests : ClusterTests
         string At(string file) => Path.Combine(folder, file);
         var put = UpRun.Raftctl("put");
         var raftctl = $"'{put.FileName}' '{put.ArgumentList[0]}' --timeout 2m";
+
+        // raftctl takes over this grant, so its lease lasts until the test ends it, and --ttl sets only raftctl's own
+        // timer. The command pauses raftctl first of all, so that this timer can't stop it on a slow machine either.
+        await AcquireAsync(Cluster.Nodes[0], "x", "ttl=1h");
         var script = $"""
+            kill -s STOP $PPID
             echo "$RAFT_FENCE" > {At("fence")}
             {raftctl} put jobs/1 held; echo $? > {At("first")}
             while [ ! -e {At("go")} ]; do sleep 0.05; done
@@ -111,7 +116,8 @@ public sealed class LockTests : ClusterTests
             await WrittenAsync(At("first"), "0");
             Assert.Equal("held", (await Cluster.Nodes[0].Client.GetAsync("jobs/1")).Text);
 
-            Signals.Send(holder.Id, Signal.Stop);
+            var release = await Cluster.Nodes[1].Client.SendAsync(HttpMethod.Delete, "/v1/locks/a?owner=x", body: null);
+            Assert.True(release.Status == 200, release.ToString());
             var fresh = await AcquireAsync(Cluster.Nodes[1], "y", "ttl=1h&wait=170s");
             await File.WriteAllTextAsync(At("go"), "", TestContext.Current.CancellationToken);
 
