@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
@@ -175,78 +174,28 @@ internal sealed partial class Call
     public void WriteProblem(Utf8JsonWriter json, Problem problem, int status, long revision)
     {
         var (code, title) = HttpCodes.Text(problem.Code);
-        json.WriteStartObject();
-        json.WriteString("type", $"/problems/{code}");
-        json.WriteString("title", title);
-        json.WriteNumber("status", status);
-        json.WriteString("detail", problem.Detail);
-        json.WriteString("instance", target.Path);
-        json.WriteString("code", code);
-        json.WriteString("outcome", HttpCodes.Text(problem.Outcome));
-        json.WriteBoolean("retryable", problem.Retryable);
-        if (problem.Field is not null)
-        {
-            json.WriteString("field", problem.Field);
-        }
-
-        if (problem.Limit is not null)
-        {
-            json.WriteString("limit", problem.Limit);
-        }
-
-        json.WritePropertyName("leader");
-        WriteLeader(json, api.Consensus.Leadership.Leader);
-        json.WriteNumber("revision", revision);
-        WriteSpecificMembers(json, problem);
-        if (NodeTrace.Current is { } trace)
-        {
-            json.WriteString("traceId", trace.TraceId.ToHexString());
-        }
-
-        json.WriteEndObject();
-    }
-
-    /// <summary>Writes the members that only certain kinds of problems have.</summary>
-    private static void WriteSpecificMembers(Utf8JsonWriter json, Problem problem)
-    {
-        // Who holds the lock that the request wanted.
-        if (problem.Holder is { } holder)
-        {
-            json.WriteString("holder", holder.Owner);
-            json.WriteNumber("fence", holder.Fence);
-            json.WriteString("since", Locks.Instant.Format(holder.Since));
-        }
-
-        if (problem.OldestRevision is { } oldest)
-        {
-            json.WriteNumber("oldestRevision", oldest);
-        }
-
-        // For a device that is out of step: its last upload that the cluster has applied.
-        if (problem.LastUpload is var (number, hash))
-        {
-            json.WriteNumber("number", number);
-            json.WriteString("hash", hash);
-        }
-
-        if (problem.FullDisks.Count > 0)
-        {
-            FullDisk.Write(json, problem.FullDisks);
-        }
-    }
-
-    /// <summary>Writes the leader: an object with its id and address, or null.</summary>
-    public static void WriteLeader(Utf8JsonWriter json, Member? leader)
-    {
-        if (leader is null)
-        {
-            json.WriteNullValue();
-            return;
-        }
-
-        json.WriteStartObject();
-        json.WriteString("id", leader.Id);
-        json.WriteString("url", Addresses.Format(leader.Url));
-        json.WriteEndObject();
+        var body = new ProblemDetailsBody(
+            Type: $"/problems/{code}",
+            title,
+            status,
+            problem.Detail,
+            Instance: target.Path,
+            code,
+            HttpCodes.Text(problem.Outcome),
+            problem.Retryable,
+            problem.Field,
+            problem.Limit,
+            LeaderBody.Of(api.Consensus.Leadership.Leader),
+            revision,
+            problem.Holder?.Owner,
+            problem.Holder?.Fence,
+            Since: problem.Holder is { } holder ? Locks.Instant.Format(holder.Since) : null,
+            problem.OldestRevision,
+            problem.LastUpload?.Number,
+            Hash: problem.LastUpload is { } upload ? new LastUploadHash(upload.Hash) : null,
+            Disks: problem.FullDisks.Count > 0 ? problem.FullDisks : null,
+            TraceId: NodeTrace.Current is { } trace ? trace.TraceId.ToHexString() : null
+        );
+        JsonSerializer.Serialize(json, body, ResponseJson.Default.ProblemDetailsBody);
     }
 }

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http.OpenApi;
 using static RaftCluster.Node.Api.ProblemCode;
 using static RaftCluster.Node.Http.OpenApi.Schema;
@@ -8,45 +7,6 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes <c>/v1/cluster</c> for the OpenAPI document.</summary>
 internal static class ClusterSpec
 {
-    // The response of a survey, in which one node queries all members. It relays each member's JSON unchanged,
-    // including what a newer version added. So there is no C# record to derive this schema from.
-    private static readonly Schema _clusterNodes = Named(
-        "ClusterNodes",
-        ObjectOf(
-                Required("node", Text, "The node that queried the members."),
-                Required("at", Timestamp, "When it did, by its own clock: at most half a second ago."),
-                Required(
-                    "nodes",
-                    ArrayOf(
-                        ObjectOf(
-                            Required("id", Text),
-                            Required("role", WordsOf<MemberRole>()),
-                            Required("url", Url),
-                            Required("tookMs", Number, "How long its response took, in milliseconds."),
-                            Optional(
-                                "view",
-                                TypeSchema.Of(ResponseJson.Default.ClusterBody),
-                                "Its response; absent when it gave none."
-                            ),
-                            Optional(
-                                "report",
-                                TypeSchema.Of(ResponseJson.Default.NodeBody),
-                                "With reports=true: its response to GET /v1/node."
-                            ),
-                            Optional(
-                                "clockOffsetMs",
-                                Number,
-                                "With a report: how far its clock is ahead of this node's."
-                            ),
-                            Optional("clockDoubtMs", Number, "The uncertainty of clockOffsetMs."),
-                            Optional("failure", Text, "Why there is no view; absent when there is one.")
-                        )
-                    )
-                )
-            )
-            .Described("Every member's status, collected by one of them.")
-    );
-
     public static EndpointSpec Get() =>
         new("getCluster", "How this node sees the cluster.")
         {
@@ -68,7 +28,7 @@ internal static class ClusterSpec
                     200,
                     $"Each member's status, or the reason why it did not respond within "
                         + $"{Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
-                    Body.Json(_clusterNodes)
+                    Body.Json(ResponseJson.Default.ClusterNodesBody)
                 ),
             ],
         };

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Node.Api;
@@ -35,7 +34,8 @@ internal static class ClusterSurvey
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        await call.EndAsync(ToJson(api, at, responses, reports));
+        var body = new ClusterNodesBody(api.Options.Node, at, [.. responses.Zip(reports, BodyOf)]);
+        await call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterNodesBody));
     }
 
     private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
@@ -76,50 +76,18 @@ internal static class ClusterSurvey
         }
     }
 
-    private static byte[] ToJson(HttpServices api, DateTimeOffset at, MemberReply[] responses, Report?[] reports)
-    {
-        var body = new ArrayBufferWriter<byte>(4096);
-        using (var json = new Utf8JsonWriter(body))
-        {
-            json.WriteStartObject();
-            json.WriteString("node", api.Options.Node);
-            json.WriteString("at", at);
-            json.WriteStartArray("nodes");
-            foreach (var (response, report) in responses.Zip(reports))
-            {
-                var member = response.Status;
-                json.WriteStartObject();
-                json.WriteString("id", member.Member.Id);
-                json.WriteString("role", MemberWords.Of(member.Configured.Role));
-                json.WriteString("url", Addresses.Format(member.Member.Url));
-                json.WriteNumber("tookMs", Math.Round((decimal)response.Elapsed.TotalMilliseconds, 3));
-                if (response.View is { } view)
-                {
-                    json.WritePropertyName("view");
-                    json.WriteRawValue(view);
-                }
-                else
-                {
-                    json.WriteString("failure", response.Failure);
-                }
-
-                if (report is not null)
-                {
-                    json.WritePropertyName("report");
-                    json.WriteRawValue(report.Body);
-                    json.WriteNumber("clockOffsetMs", LatencyBody.Milliseconds(report.ClockOffset));
-                    json.WriteNumber("clockDoubtMs", LatencyBody.Milliseconds(report.ClockUncertainty));
-                }
-
-                json.WriteEndObject();
-            }
-
-            json.WriteEndArray();
-            json.WriteEndObject();
-        }
-
-        return body.WrittenSpan.ToArray();
-    }
+    private static SurveyedMemberBody BodyOf(MemberReply reply, Report? report) =>
+        new(
+            reply.Status.Member.Id,
+            MemberWords.Of(reply.Status.Configured.Role),
+            Addresses.Format(reply.Status.Member.Url),
+            TookMs: LatencyBody.Milliseconds(reply.Elapsed),
+            reply.View,
+            report?.Body,
+            ClockOffsetMs: report is null ? null : LatencyBody.Milliseconds(report.ClockOffset),
+            ClockDoubtMs: report is null ? null : LatencyBody.Milliseconds(report.ClockUncertainty),
+            reply.Failure
+        );
 
     /// <summary>A member's response to <c>GET /v1/node</c>, and how far its clock is ahead of this node's.</summary>
     private sealed record Report(byte[] Body, TimeSpan ClockOffset, TimeSpan ClockUncertainty);

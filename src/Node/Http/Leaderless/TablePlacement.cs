@@ -89,7 +89,7 @@ internal static class TablePlacement
     public static ValueTask WriteResponseAsync(Call call, Result.RowsLoaded loaded)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return ResponseJson.EndAsync(call, new LoadedBody(loaded.Count), ResponseJson.Default.LoadedBody);
+        return call.EndJsonAsync(new LoadedBody(loaded.Count), ResponseJson.Default.LoadedBody);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.PlacementFound found)
@@ -121,7 +121,7 @@ internal static class TablePlacement
             [.. report.WaitsFor],
             found.ShowsLayout ? [.. layouts] : null
         );
-        return ResponseJson.EndAsync(call, body, ResponseJson.Default.PlacementBody);
+        return call.EndJsonAsync(body, ResponseJson.Default.PlacementBody);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.HoldersFound found)
@@ -129,13 +129,13 @@ internal static class TablePlacement
         var (partition, layout, standIns) = found;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var body = new HoldersBody(partition, layout.Version, Names(layout.Owners), Names(layout.Next), standIns);
-        return ResponseJson.EndAsync(call, body, ResponseJson.Default.HoldersBody);
+        return call.EndJsonAsync(body, ResponseJson.Default.HoldersBody);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.MovesPaused moves)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        return ResponseJson.EndAsync(call, new PausedBody(moves.IsPaused), ResponseJson.Default.PausedBody);
+        return call.EndJsonAsync(new PausedBody(moves.IsPaused), ResponseJson.Default.PausedBody);
     }
 
     /// <summary>Reads <c>{"paused":true}</c> or <c>{"paused":false}</c>; null for any other JSON.</summary>

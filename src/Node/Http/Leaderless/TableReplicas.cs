@@ -34,7 +34,7 @@ internal static class TableReplicas
                 replica.State?.HintedRows
             )
         );
-        return ResponseJson.EndAsync(call, new(table, items), ResponseJson.Default.CopiesBody);
+        return call.EndJsonAsync(new(table, items), ResponseJson.Default.CopiesBody);
     }
 
     /// <summary>
@@ -71,7 +71,7 @@ internal static class TableReplicas
                 other.Result.Sent
             )
         );
-        return ResponseJson.EndAsync(call, new(table, call.Api.Options.Node, items), ResponseJson.Default.ComparedBody);
+        return call.EndJsonAsync(new(table, call.Api.Options.Node, items), ResponseJson.Default.ComparedBody);
     }
 
     private static Problem? ReadTable(Call call, out string table) =>

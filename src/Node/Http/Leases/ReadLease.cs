@@ -36,7 +36,7 @@ internal static class ReadLease
             rows.Where(row => row.Table == SystemTables.Locks).Select(row => Encoding.UTF8.GetString(row.Key.Span)),
             hasMore
         );
-        return ResponseJson.EndAsync(call, body, ResponseJson.Default.LeaseStateBody);
+        return call.EndJsonAsync(body, ResponseJson.Default.LeaseStateBody);
     }
 }
 

@@ -69,7 +69,7 @@ internal static class ReadLeases
             lease.Owner
         ));
         var next = page.Next?.ToString(CultureInfo.InvariantCulture);
-        return ResponseJson.EndAsync(call, new(page.Revision, items, next), ResponseJson.Default.LeaseListBody);
+        return call.EndJsonAsync(new(page.Revision, items, next), ResponseJson.Default.LeaseListBody);
     }
 
     /// <summary>

@@ -20,19 +20,6 @@ internal static class LockSpec
         $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, percent-encoded like a key."
     );
 
-    private static readonly Schema _lockHeld = Named(
-        "LockHeld",
-        ObjectOf(
-            Required("name", Text),
-            Required("owner", Text),
-            Required("fence", Long),
-            Required("lease", Long),
-            Required("ttl", Period, "How long the lock stays held without a keep-alive of its lease."),
-            Required("since", Timestamp),
-            Required("revision", Long)
-        )
-    );
-
     private static readonly Schema _lockReleased = Named(
         "LockReleased",
         ObjectOf(Required("revision", Long), Required("released", Exactly(true)))
@@ -118,7 +105,7 @@ internal static class LockSpec
                 InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
                 .. RequestHeaders.OfWrites,
             ],
-            Responses = [new(200, "The owner holds the lock.", Body.Json(_lockHeld), Replayed)],
+            Responses = [new(200, "The owner holds the lock.", Body.Json(ResponseJson.Default.LockHeldBody), Replayed)],
             Problems = [Held, Conflict, TooLarge, DiskFull],
         };
 

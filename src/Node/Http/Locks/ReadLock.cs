@@ -37,7 +37,7 @@ internal static class ReadLock
             )),
             found.Revision
         );
-        return ResponseJson.EndAsync(call, body, ResponseJson.Default.LockStateBody);
+        return call.EndJsonAsync(body, ResponseJson.Default.LockStateBody);
     }
 }
 

@@ -46,7 +46,7 @@ internal static class ReadLocks
             item.Row.Guards,
             item.Waiting
         ));
-        return ResponseJson.EndAsync(call, new(page.Revision, items, page.Next), ResponseJson.Default.LockListBody);
+        return call.EndJsonAsync(new(page.Revision, items, page.Next), ResponseJson.Default.LockListBody);
     }
 }
 

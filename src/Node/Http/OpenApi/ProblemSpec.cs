@@ -10,73 +10,10 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Describes problems: their body, their statuses, and <c>/problems/{code}</c>.</summary>
 internal static class ProblemSpec
 {
-    private static readonly Schema _code = WordsOf<ProblemCode>(code => HttpCodes.Text(code).Code);
+    private static readonly Schema _code = TypeSchema.OfMember(ResponseJson.Default.ProblemDetailsBody, "code");
 
     /// <summary>The JSON body of every error response.</summary>
-    public static readonly Schema Details = Named(
-        "Problem",
-        ObjectOf(
-                Required("type", RelativeUrl),
-                Required("title", Text),
-                Required("status", Int),
-                Required("detail", Text),
-                Required("instance", Text),
-                Required("code", _code),
-                Required("outcome", WordsOf<ProblemOutcome>(HttpCodes.Text)),
-                Required("retryable", Bool),
-                Optional(
-                    "field",
-                    Text,
-                    "The header, the parameter, the column or the part (key, body, path, method; "
-                        + "then[3].key in a transaction) that is wrong."
-                ),
-                Required("leader", TypeSchema.Of(ResponseJson.Default.LeaderBody).OrNull()),
-                Required("revision", Long),
-                Optional("oldestRevision", Long),
-                Optional(
-                    "traceId",
-                    Hex(32),
-                    "The trace that the request belongs to: its own, when it came with "
-                        + "a traceparent. The node's log lines about the request have it too."
-                ),
-                Optional("limit", Words(CallerLimits.Names), "With rate-limited: the limit that was reached."),
-                Optional("holder", Text, "With held: the lock's holder."),
-                Optional("fence", Long, "With held: the holder's fence."),
-                Optional("since", Timestamp, "With held: when the lock was acquired."),
-                Optional("number", Long, "With out-of-step: the number of the device's last upload here; 0 for none."),
-                Optional("hash", Hex(32).OrNull(), "With out-of-step: the first half of that upload's SHA-256."),
-                Optional(
-                    "disks",
-                    ArrayOf(
-                            ObjectOf(
-                                Required("node", Text),
-                                Optional(
-                                    "folder",
-                                    Text,
-                                    "The node's data folder; absent when the responding node does not know it."
-                                ),
-                                Required("free", Long, "Its free bytes."),
-                                Optional(
-                                    "needed",
-                                    Long,
-                                    "The free bytes that a write which adds data needs: the reserve, "
-                                        + "plus space for rewriting files."
-                                )
-                            )
-                        )
-                        .Described("With disk-full: the disks that are low.")
-                )
-            )
-            .Described(
-                "RFC 9457. outcome says whether the change was applied: the one thing a caller must know "
-                    + "after a failed write. Sending again is safe and may help when retryable is true."
-            )
-    );
-
-    private static readonly Schema _problemType = Named(
-        "ProblemType",
-        ObjectOf(Required("code", Text), Required("status", Int), Required("title", Text))
-    );
+    public static readonly Schema Details = TypeSchema.Of(ResponseJson.Default.ProblemDetailsBody);
 
     /// <summary>
     /// One response for each HTTP status. The document defines it once, and the endpoints refer to it.
@@ -99,7 +36,7 @@ internal static class ProblemSpec
         new("getProblemType", "Describes a problem code.")
         {
             Parameters = [InPath("code", _code, "A problem's code.")],
-            Responses = [new(200, "The code's status and title.", Body.Json(_problemType))],
+            Responses = [new(200, "The code's status and title.", Body.Json(ResponseJson.Default.ProblemTypeBody))],
             Problems = [NoSuchResource],
         };
 

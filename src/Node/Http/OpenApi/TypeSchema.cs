@@ -29,6 +29,7 @@ internal static class TypeSchema
         [typeof(byte[])] = Base64,
         [typeof(DateTime)] = Timestamp,
         [typeof(DateTimeOffset)] = Timestamp,
+        [typeof(LastUploadHash)] = Hex(32).OrNull(),
     };
 
     public static Schema Of(JsonTypeInfo type) =>
@@ -73,13 +74,14 @@ internal static class TypeSchema
         var described =
             Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider)
             ?? Find<DescribedAttribute>(member.AttributeProvider);
-        var plain = Of(member.Options.GetTypeInfo(member.PropertyType));
+        var plain = Of(member.Options.GetTypeInfo(described?.SchemaOf ?? member.PropertyType));
         var schema = described switch
         {
             // The allowed strings: the names of an enum (Words), or a list (Values).
             { Words: { } words } => WordsOf(words),
             { Values: { } values } => Words(values),
             { IsUrl: true } => Url,
+            { IsRelativeUrl: true } => RelativeUrl,
             { IsDuration: true } => Period,
             { IsTimestamp: true } => Timestamp,
             { HexDigits: > 0 } => Hex(described.HexDigits),

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http;
 
@@ -23,12 +24,14 @@ internal static class ProblemPage
             if (text == name)
             {
                 call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-                return call.EndJsonAsync(
-                    $"{{\"code\":\"{text}\",\"status\":{HttpCodes.StatusOf(code)},\"title\":\"{title}\"}}"
-                );
+                var body = new ProblemTypeBody(text, HttpCodes.StatusOf(code), title);
+                return call.EndJsonAsync(body, ResponseJson.Default.ProblemTypeBody);
             }
         }
 
         return call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "there is no such problem", "path"));
     }
 }
+
+[Described(Name = "ProblemType")]
+internal sealed record ProblemTypeBody(string Code, int Status, string Title);

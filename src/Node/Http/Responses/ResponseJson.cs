@@ -1,7 +1,4 @@
-using System.Text.Json;
 using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
@@ -19,7 +16,11 @@ namespace RaftCluster.Node.Http;
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
 )]
+[JsonSerializable(typeof(ProblemDetailsBody))]
+[JsonSerializable(typeof(ProblemTypeBody))]
+[JsonSerializable(typeof(TableDefinedBody))]
 [JsonSerializable(typeof(ClusterBody))]
+[JsonSerializable(typeof(ClusterNodesBody))]
 [JsonSerializable(typeof(LeadershipBody))]
 [JsonSerializable(typeof(DrainedBody))]
 [JsonSerializable(typeof(NodeBody))]
@@ -33,16 +34,9 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(CompactedBody))]
 [JsonSerializable(typeof(LeaseStateBody))]
 [JsonSerializable(typeof(LeaseListBody))]
+[JsonSerializable(typeof(LockHeldBody))]
 [JsonSerializable(typeof(LockStateBody))]
 [JsonSerializable(typeof(LockListBody))]
 [JsonSerializable(typeof(CallerListBody))]
 [JsonSerializable(typeof(IdentityBody))]
-internal sealed partial class ResponseJson : JsonSerializerContext
-{
-    /// <summary>Ends a response with a record, whose strings are escaped in the same way as those of rows.</summary>
-    public static ValueTask EndAsync<T>(Call call, T body, JsonTypeInfo<T> type)
-    {
-        call.Response.ContentType = "application/json";
-        return call.EndAsync(JsonText.Write(json => JsonSerializer.Serialize(json, body, type)));
-    }
-}
+internal sealed partial class ResponseJson : JsonSerializerContext;

@@ -167,16 +167,16 @@ internal static class ResultResponses
     private static ValueTask WriteResponseAsync(Call call, Result.LockHeld held)
     {
         call.SetHeaders(StatusCodes.Status200OK, held.Revision);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteString("name", held.Name);
-            json.WriteString("owner", held.Owner);
-            json.WriteNumber("fence", held.Holding.Fence);
-            json.WriteNumber("lease", held.Holding.Lease);
-            json.WriteString("ttl", Duration.Format(held.Ttl));
-            json.WriteString("since", Instant.Format(held.Holding.SinceMicros));
-            json.WriteNumber("revision", held.Revision);
-        });
+        var body = new LockHeldBody(
+            held.Name,
+            held.Owner,
+            held.Holding.Fence,
+            held.Holding.Lease,
+            Duration.Format(held.Ttl),
+            Instant.Format(held.Holding.SinceMicros),
+            held.Revision
+        );
+        return call.EndJsonAsync(body, ResponseJson.Default.LockHeldBody);
     }
 
     private static ValueTask WriteResponseAsync(Call call, Result.TokenCreated created)

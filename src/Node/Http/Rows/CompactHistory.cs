@@ -50,8 +50,7 @@ internal static class CompactHistory
     {
         call.SetHeaders(StatusCodes.Status200OK, compacted.Revision);
         var heldBy = compacted.HeldBy.Count > 0 ? compacted.HeldBy : null;
-        return ResponseJson.EndAsync(
-            call,
+        return call.EndJsonAsync(
             new(compacted.Revision, compacted.OldestRevision, heldBy),
             ResponseJson.Default.CompactedBody
         );

@@ -38,7 +38,7 @@ internal static class SiteList
             [.. warnings.Select(static warning => warning.Text)],
             [.. sites.Select(site => ToBody(site, call.Api.Time))]
         );
-        return ResponseJson.EndAsync(call, body, ResponseJson.Default.SitesBody);
+        return call.EndJsonAsync(body, ResponseJson.Default.SitesBody);
     }
 
     private static SiteBody ToBody(SiteStatus site, TimeProvider time)

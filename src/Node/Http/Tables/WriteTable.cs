@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 
@@ -52,14 +50,13 @@ internal static class WriteTable
     public static ValueTask WriteResponseAsync(Call call, Result.TableDefined defined)
     {
         RowResponses.SetWritten(call, defined.Revision, defined.Version, defined.Existed);
-        return call.EndJsonAsync(json =>
-        {
-            json.WriteNumber("revision", defined.Revision);
-            json.WriteNumber("version", defined.Version);
-            // "kept" lists the settings that the table keeps although the request omitted them.
-            WriteList(json, "kept", defined.Notes.Kept);
-            WriteList(json, "warnings", defined.Notes.Warnings);
-        });
+        var body = new TableDefinedBody(
+            defined.Revision,
+            defined.Version,
+            defined.Notes.Kept.IsEmpty ? null : defined.Notes.Kept,
+            defined.Notes.Warnings.IsEmpty ? null : defined.Notes.Warnings
+        );
+        return call.EndJsonAsync(body, ResponseJson.Default.TableDefinedBody);
     }
 
     /// <summary>Removes a table and all of its rows.</summary>
@@ -68,22 +65,14 @@ internal static class WriteTable
             ? call.RejectAsync(problem)
             : TableDrop.RunAsync(call, table, call.Options.When);
 
-    private static void WriteList(Utf8JsonWriter json, string name, ImmutableArray<string> items)
-    {
-        if (items.IsEmpty)
-        {
-            return;
-        }
-
-        json.WriteStartArray(name);
-        foreach (var item in items)
-        {
-            json.WriteStringValue(item);
-        }
-
-        json.WriteEndArray();
-    }
-
     private static Problem? Check(Call call, out string table) =>
         TablePath.ReadForWriting(call, out table) ?? call.Query.RejectUnknown();
 }
+
+/// <summary><c>Kept</c> lists the settings that the table keeps although the request omitted them.</summary>
+internal sealed record TableDefinedBody(
+    long Revision,
+    long Version,
+    IEnumerable<string>? Kept,
+    IEnumerable<string>? Warnings
+);

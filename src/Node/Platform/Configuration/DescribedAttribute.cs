@@ -18,7 +18,12 @@ internal sealed class DescribedAttribute(string? text = null) : Attribute
     /// <summary>The allowed values of a string that has no enum.</summary>
     public string[]? Values { get; set; }
 
+    /// <summary>The type whose schema describes a member that holds serialized JSON.</summary>
+    public Type? SchemaOf { get; set; }
+
     public bool IsUrl { get; set; }
+
+    public bool IsRelativeUrl { get; set; }
 
     public bool IsDuration { get; set; }
 

@@ -1,0 +1,63 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Http;
+
+[Described(
+    "RFC 9457. outcome says whether the change was applied: the one thing a caller must know "
+        + "after a failed write. Sending again is safe and may help when retryable is true.",
+    Name = "Problem"
+)]
+internal sealed record ProblemDetailsBody(
+    [Described(IsRelativeUrl = true)] string Type,
+    string Title,
+    int Status,
+    string Detail,
+    string Instance,
+    [Described(Words = typeof(ProblemCode))] string Code,
+    [Described(Words = typeof(ProblemOutcome))] string Outcome,
+    bool Retryable,
+    [Described(
+        "The header, the parameter, the column or the part (key, body, path, method; "
+            + "then[3].key in a transaction) that is wrong."
+    )]
+        string? Field,
+    [Described(
+        "With rate-limited: the limit that was reached.",
+        Values = ["requests", "writeBytes", "readBytes", "open"]
+    )]
+        string? Limit,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] LeaderBody? Leader,
+    long Revision,
+    [Described("With held: the lock's holder.")] string? Holder,
+    [Described("With held: the holder's fence.")] long? Fence,
+    [Described("With held: when the lock was acquired.", IsTimestamp = true)] string? Since,
+    long? OldestRevision,
+    [Described("With out-of-step: the number of the device's last upload here; 0 for none.")] long? Number,
+    [Described("With out-of-step: the first half of that upload's SHA-256.")] LastUploadHash? Hash,
+    [Described("With disk-full: the disks that are low.")] IReadOnlyList<FullDisk>? Disks,
+    [Described(
+        "The trace that the request belongs to: its own, when it came with "
+            + "a traceparent. The node's log lines about the request have it too.",
+        HexDigits = 32
+    )]
+        string? TraceId
+);
+
+/// <summary>
+/// The hash of a device's last upload, written as a string, or as null if there is no upload. A plain string member
+/// could not be both null in that case and absent from all other problems.
+/// </summary>
+[JsonConverter(typeof(LastUploadHashConverter))]
+internal sealed record LastUploadHash(string? Hex);
+
+internal sealed class LastUploadHashConverter : JsonConverter<LastUploadHash>
+{
+    public override LastUploadHash Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        throw new NotSupportedException();
+
+    public override void Write(Utf8JsonWriter writer, LastUploadHash value, JsonSerializerOptions options) =>
+        writer.WriteStringValue(value.Hex);
+}
