@@ -27,7 +27,7 @@ public sealed class ReturningSiteTests
         await us.WriteAsync("PUT", Table, Unshared);
         await HasSitesAsync(eu, "eu ap");
         await HasSitesAsync(ap, "eu ap");
-        await HasSeenItsRemovalAsync(us);
+        await HasNoCopiesAsync(us, "eu", "ap");
         await eu.SetAsync("gone", null);
 
         await eu.WriteAsync("PUT", Table, definition);

@@ -147,7 +147,8 @@ public sealed class SuccessorTests
         await PartAsync(ap, us);
         await DropAsync(ap);
         await HasSitesAsync(eu, "eu us");
-        await UntilAsync(() => Task.FromResult(CopiesOf(ap, "eu") == 0 && CopiesOf(eu, "ap") == 0));
+        await HasNoCopiesAsync(ap, "eu");
+        await HasNoCopiesAsync(eu, "ap");
         await eu.WriteAsync("PUT", Table, Three);
         await ap.SeesAsync("old", "{}");
 
@@ -167,7 +168,8 @@ public sealed class SuccessorTests
         await PartAsync(ap, us);
         await ap.WriteAsync("PUT", Table, Unshared);
         await HasSitesAsync(eu, "eu us");
-        await UntilAsync(() => Task.FromResult(CopiesOf(ap, "eu") == 0 && CopiesOf(eu, "ap") == 0));
+        await HasNoCopiesAsync(ap, "eu");
+        await HasNoCopiesAsync(eu, "ap");
         await eu.WriteAsync("PUT", Table, Three);
         await LinkAsync(eu, us);
         await MeetAsync(eu, us);
@@ -326,7 +328,8 @@ public sealed class SuccessorTests
 
         await LinkAsync(eu, us);
         await DropAsync(eu, us);
-        await UntilAsync(() => Task.FromResult(CopiesOf(eu, "us") == 0 && CopiesOf(us, "eu") == 0));
+        await HasNoCopiesAsync(eu, "us");
+        await HasNoCopiesAsync(us, "eu");
         if (andMakeAnew)
         {
             await MakeAnewAsync(eu, Two);
@@ -367,12 +370,6 @@ public sealed class SuccessorTests
     {
         await site.WriteAsync("PUT", Table, definition);
         await site.SetAsync("new", "{}");
-    }
-
-    private static int CopiesOf(TestNode site, string other)
-    {
-        using var rows = site.Store.Read();
-        return SiteRow.Read(rows, other)!.Copied.Length;
     }
 
     private static string KeysOf(TestNode site) =>

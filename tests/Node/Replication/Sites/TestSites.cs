@@ -201,15 +201,12 @@ internal static class TestSites
     public static Task HasSitesAsync(TestNode site, string sites) =>
         UntilAsync(async () => await SitesAsync(site) == sites);
 
-    /// <summary>
-    /// Waits until a site that has left the table knows that the others have noticed. Until then it takes their offers
-    /// of the table for old ones, and copies none.
-    /// </summary>
-    public static Task HasSeenItsRemovalAsync(TestNode site) =>
+    /// <summary>Waits until a site has no record of a copy from these sites, as after a departure.</summary>
+    public static Task HasNoCopiesAsync(TestNode site, params string[] others) =>
         UntilAsync(() =>
         {
             using var rows = site.Store.Read();
-            return Task.FromResult(SiteRow.ReadAll(rows).Others.All(other => other.Copied.IsEmpty));
+            return Task.FromResult(others.All(other => SiteRow.Read(rows, other)!.Copied.IsEmpty));
         });
 
     public static async Task<string> SitesAsync(TestNode site) =>
