@@ -19,17 +19,17 @@ internal static class LocalWrites
     private const int MaxCachedRows = 8;
 
     /// <summary>
-    /// Why a transaction must fail: a row's home is another site, or a row has a conflict that the writer must resolve.
-    /// Null if it may proceed.
+    /// Why a transaction must fail: a row's home is another site, a row has a conflict that the writer must resolve, or
+    /// its version vector is full. Null if it may proceed.
     /// </summary>
     public static (FailureKind Kind, string Why)? Reject(Overlay rows, SharedTables shared)
     {
         foreach (var row in rows.Changes)
         {
-            // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict,
-            // and Home, under which one site writes the row. The expiry of a row is never rejected.
+            // The expiry of a row is never rejected.
             if (
-                shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
+                shared.Find(row.Id.Table) is { } table
+                && MayReject(shared, table)
                 && !ExpiryLeases.WasRemovedByLease(rows, row)
                 && Reject(rows, shared, table, row.Id.Key) is { } rejection
             )
@@ -49,7 +49,7 @@ internal static class LocalWrites
         ReadOnlySpan<byte> key
     )
     {
-        if (table.Rule is not (ConflictRule.Prompt or ConflictRule.Home))
+        if (!MayReject(shared, table))
         {
             return null;
         }
@@ -63,7 +63,7 @@ internal static class LocalWrites
             return null;
         }
 
-        if (shared.RejectUnlessHome(table, key) is { } reason)
+        if (RejectWriter(rows, shared, table, key) is { } reason)
         {
             return (FailureKind.NotHome, reason);
         }
@@ -82,6 +82,10 @@ internal static class LocalWrites
 
         return null;
     }
+
+    /// <summary>Why this site may not write a row now, whichever versions the write replaces; null if it may.</summary>
+    public static string? RejectWriter(Overlay rows, SharedTables shared, SharedTable table, ReadOnlySpan<byte> key) =>
+        shared.RejectUnlessHome(table, key) ?? OriginLimit.Reject(rows, shared, table, key);
 
     /// <summary>
     /// Stamps the rows of a transaction, all with one time. Each replaces all versions that this cluster has.
@@ -126,6 +130,11 @@ internal static class LocalWrites
             StampRow(rows, shared, table, row, recordKey, before, time);
         }
     }
+
+    // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict, and Home,
+    // under which one site writes the row. Under a spare origin, any table can reach the OriginLimit.
+    private static bool MayReject(SharedTables shared, SharedTable table) =>
+        table.Rule is ConflictRule.Prompt or ConflictRule.Home || shared.UsesSpareOrigin;
 
     private static void StampRow(
         Overlay rows,

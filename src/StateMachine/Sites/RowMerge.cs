@@ -51,8 +51,10 @@ internal readonly partial struct RowMerge(
             return false;
         }
 
-        // A resolution is a local write, so this site must be the row's home, if the row has one.
-        if (remote.IsResolution && shared.RejectUnlessHome(sharedTable, remote.Key.Span) is { } rejection)
+        // A resolution is a local write, so the same rules say whether this site may write the row.
+        if (
+            remote.IsResolution && LocalWrites.RejectWriter(rows, shared, sharedTable, remote.Key.Span) is { } rejection
+        )
         {
             rows.Fail(FailureKind.NotHome, rejection);
             return false;

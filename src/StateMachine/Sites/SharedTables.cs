@@ -24,6 +24,9 @@ internal sealed class SharedTables
     /// <summary>The id of this site, or the spare origin that temporarily replaces it; 0 before it has one.</summary>
     public ulong Origin { get; private set; }
 
+    /// <summary>Whether <see cref="Origin"/> is a spare origin.</summary>
+    public bool UsesSpareOrigin { get; private set; }
+
     /// <summary>
     /// Whether version 2 of the merge rules applies: expiry belongs to versions, and lost versions record their
     /// winners. An entry of format <see cref="EntryFormats.OfSharedExpiry"/> turns that on, so older entries keep their
@@ -105,6 +108,7 @@ internal sealed class SharedTables
         }
 
         Origin = 0;
+        UsesSpareOrigin = false;
         _name = null;
         UsesRulesV2 = false;
         UsesRulesV3 = false;
@@ -119,9 +123,8 @@ internal sealed class SharedTables
             UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
 
             // The member "origin" is there only while the site writes under a spare origin.
-            var origin = json.RootElement.TryGetProperty("origin", out var spare)
-                ? spare
-                : json.RootElement.GetProperty("id");
+            UsesSpareOrigin = json.RootElement.TryGetProperty("origin", out var spare);
+            var origin = UsesSpareOrigin ? spare : json.RootElement.GetProperty("id");
             Origin = SiteNames.ParseOrigin(origin.GetString()!);
         }
     }

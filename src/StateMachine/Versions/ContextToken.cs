@@ -20,7 +20,7 @@ public static class ContextToken
     private const int OriginLength = 8 + 8;
     private const int CheckLength = 4;
 
-    /// <summary>The maximum number of origins in a token.</summary>
+    /// <summary>The maximum number of origins in a token that a client sends.</summary>
     private const int MaxOrigins = 1000;
 
     /// <summary>Makes a token.</summary>
@@ -29,7 +29,6 @@ public static class ContextToken
     public static string Write(VersionVector seen, ReadOnlySpan<byte> rowId)
     {
         var origins = seen.Origins;
-        Invariant.Holds(origins.Length <= MaxOrigins, "a token names no more origins than its limit");
         var bytes = new byte[HeadLength + (OriginLength * origins.Length) + CheckLength];
         var writer = new SpanWriter(bytes);
         writer.U8(Format);

@@ -1,5 +1,5 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -23,12 +23,6 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="local">This cluster.</param>
 internal sealed class SpareOrigin(LocalSite local)
 {
-    /// <summary>
-    /// The number of spare origins that a site chooses from. Every origin that writes a row stays in the row's version
-    /// vector, so a fresh one for each restart would make the vectors grow without limit.
-    /// </summary>
-    private const int MaximumSpares = 63;
-
     private readonly TaskCompletionSource _decided = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The cluster's clock and the applied revision when this node started.
@@ -132,14 +126,14 @@ internal sealed class SpareOrigin(LocalSite local)
             return null;
         }
 
-        // XOR with 1 to 63 changes only the lowest six bits of the id, so its upper half is still the hash of the
-        // site's name. A spare origin that is still in use is not chosen again: its writes may be lost too.
+        // Each start draws a new origin. No earlier one is safe to use again, because a rollback also erases the
+        // knowledge of which ones have written since. OriginLimit bounds what that adds to the rows' version vectors.
         ulong spare;
         do
         {
-            spare = self.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
-        } while (spare == self.Origin);
-        Invariant.Holds(spare != self.Id && spare >> 32 == self.Id >> 32, "a spare origin is another one of this site");
+            spare = SiteIds.New(self.Name);
+        } while (spare == self.Id || spare == self.Origin);
+        Invariant.Holds(SiteNames.AreOfOneSite(spare, self.Id), "a spare origin is another one of this site");
         return (self with { Origin = spare }).ToConditionalWrite(rows);
     }
 

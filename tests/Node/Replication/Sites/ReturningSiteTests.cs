@@ -163,18 +163,30 @@ public sealed class ReturningSiteTests
         Assert.NotEqual(oldId, OwnOf(second).Id);
     }
 
+    [Fact, Long]
+    public async Task Site_that_is_set_back_again_and_again_never_repeats_an_origin()
+    {
+        const int Starts = 64;
+        await using var eu = await StartAsync("eu");
+        var snapshot = await RowsOfUnreachableSiteAsync();
+
+        HashSet<ulong?> origins = [];
+        for (var start = 0; start < Starts; start++)
+        {
+            await using var us = await StartOnAsync(snapshot, eu);
+            await us.WriteAsync("PUT", "/v1/kv/k", "1");
+            origins.Add(OwnOf(us).Origin);
+        }
+
+        Assert.DoesNotContain(null, origins);
+        Assert.Equal(Starts, origins.Count);
+    }
+
     [Fact]
     public async Task Site_that_lost_nothing_gives_its_spare_origin_back()
     {
         await using var eu = await StartAsync("eu");
-        List<Operation> rows;
-        await using (var stopped = await StartAsync("us"))
-        {
-            await stopped.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(stopped));
-            rows = Replayable(stopped);
-        }
-
-        await using var us = await StartOnAsync(rows, eu);
+        await using var us = await StartOnAsync(await RowsOfUnreachableSiteAsync(), eu);
         await us.WriteAsync("PUT", "/v1/kv/k", "1");
         var own = OwnOf(us);
         Assert.NotNull(own.Origin);
@@ -224,6 +236,14 @@ public sealed class ReturningSiteTests
         await eu.SeesAsync("stays", value);
         await PartAsync(eu, us);
         return snapshot;
+    }
+
+    /// <summary>The rows of a site us that knows eu, under an address at which nobody listens.</summary>
+    private static async Task<List<Operation>> RowsOfUnreachableSiteAsync()
+    {
+        await using var stopped = await StartAsync("us");
+        await stopped.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(stopped));
+        return Replayable(stopped);
     }
 
     /// <summary>Starts us on rows that are older than its process.</summary>
