@@ -13,7 +13,8 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public Task Tables_without_a_leader_keep_their_promises() => RunTwiceAsync(SimulationProcess.Leaderless);
+    public async Task Tables_without_a_leader_keep_their_promises() =>
+        Assert.Matches("[1-9][0-9]* writes", await RunTwiceAsync(SimulationProcess.Leaderless));
 
     [Fact]
     public async Task Leases_and_documents_keep_their_promises()

@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Tests.Simulation;
 
 /// <summary>
-/// A replica's log without a thread. An entry is durable at once, and its file is written when the process ends.
+/// A replica's log without a thread. An entry is durable at once, and only <see cref="Save"/> writes its file.
 /// </summary>
 internal sealed class ReplicaLog : IRaftLog
 {

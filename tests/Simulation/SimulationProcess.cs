@@ -41,6 +41,9 @@ internal static class SimulationProcess
                 ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "1",
                 ["DOTNET_ThreadPool_ForceMaxWorkerThreads"] = "1",
 
+                // The product sizes limits by the processors, and a seed must repeat on another machine.
+                ["DOTNET_PROCESSOR_COUNT"] = "2",
+
                 // Otherwise the compiler and a spinning pool take most of a short run's time.
                 ["DOTNET_TieredPGO"] = "0",
                 ["DOTNET_TC_CallCountThreshold"] = "1000",

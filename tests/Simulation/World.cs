@@ -106,7 +106,8 @@ internal sealed class World(int seed)
             {
                 if (turns == MaxTurnsAtOneTime)
                 {
-                    throw new InvalidOperationException($"at {Show(Now)} a task spins without waiting for anything");
+                    Fail("a task spins without waiting for anything");
+                    return;
                 }
 
                 await Task.Yield();
