@@ -68,6 +68,8 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         var outcome = await process.ServeAsync(token =>
             process.Node.Rows.WriteAsync(known, row.KeyBytes, wanted, table.Options, token).AsTask()
         );
+        write.EndedAt = world.Now;
+        RequireExplainedByFaults(table, row, outcome);
         if (outcome is RowOutcome.Written or RowOutcome.Removed or RowOutcome.Absent)
         {
             write.AcknowledgedAt = world.Now;
@@ -128,6 +130,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         var outcome = await process.ServeAsync(token =>
             process.Node.Rows.ReadAsync(known, row.KeyBytes, options, token).AsTask()
         );
+        RequireExplainedByFaults(table, row, outcome);
         if (outcome is not (RowOutcome.Found or RowOutcome.Absent))
         {
             Record(row, process, start, $"reads: {outcome?.GetType().Name ?? "no response"}");
@@ -183,6 +186,15 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
     {
         row.Lines.Add($"{World.Show(start)} to {World.Show(world.Now)} {process.Host} {what}");
         world.Record(row.Lines[^1]);
+    }
+
+    /// <summary>No fault damages a record, and each context comes from a read of its row.</summary>
+    private void RequireExplainedByFaults(SimulatedTable table, RowHistory row, RowOutcome? outcome)
+    {
+        if (outcome is RowOutcome.Unreadable or RowOutcome.WrongContext)
+        {
+            Judge(table, row, "request", $"gets {outcome.GetType().Name}");
+        }
     }
 
     private void Judge(SimulatedTable table, RowHistory row, string request, string? wrong)

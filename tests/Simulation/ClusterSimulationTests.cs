@@ -10,6 +10,8 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
 
     private static int FirstSeed => SimulationProcess.Setting(SimulationProcess.SeedVariable) ?? 1;
 
+    private static int Runs => SimulationProcess.Setting(SimulationProcess.RunsVariable) ?? UsualRuns;
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -26,8 +28,18 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Sites_and_subscriptions_keep_their_promises() =>
-        Assert.Matches("[1-9][0-9]* deltas", await RunTwiceAsync(SimulationProcess.Sites));
+    public async Task Sites_and_subscriptions_keep_their_promises()
+    {
+        var report = await RunTwiceAsync(SimulationProcess.Sites);
+
+        Assert.Matches("[1-9][0-9]* deltas", report);
+
+        // A single seed may have too few unfinished events for that.
+        if (Runs > 1)
+        {
+            Assert.Matches("[1-9][0-9]* settles left progress as deltas", report);
+        }
+    }
 
     private static string TraceOf(string report, int seed) =>
         Assert
@@ -38,10 +50,9 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     /// <returns>The report of all seeds.</returns>
     private async Task<string> RunTwiceAsync(string kind)
     {
-        var runs = SimulationProcess.Setting(SimulationProcess.RunsVariable) ?? UsualRuns;
-        var last = FirstSeed + runs - 1;
+        var last = FirstSeed + Runs - 1;
 
-        var all = await RunAsync(kind, FirstSeed, runs);
+        var all = await RunAsync(kind, FirstSeed, Runs);
         var alone = await RunAsync(kind, last, runs: 1);
 
         Assert.Equal(TraceOf(all, last), TraceOf(alone, last));

@@ -284,6 +284,7 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
         world.Note($"{survivor} is recovered");
         await Task.WhenAll(members.Select(cluster.TakeDownAsync));
         log.Recover(survivor);
+        cluster.HasFoldersOfFormerHistory = true;
         survivor.LagsUntil = survivor.DownUntil = TimeSpan.Zero;
         survivor.Process = new NodeProcess(cluster, survivor);
         var next = new SimulatedTable(

@@ -83,6 +83,8 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 
     public int StateVersion => EntryCodec.Format;
 
+    private bool IsEnding => Time.HasEnded || IsStopping;
+
     public IReplicaLink? LinkTo(string id) =>
         Current.Nodes.Contains(id) || Current.Learners.Contains(id) ? _cluster.Network.Link(this, _cluster[id]) : null;
 
@@ -97,21 +99,28 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
             return null;
         }
 
+        var arrivedAt = _world.Now;
+        byte[] frame;
         try
         {
-            var arrivedAt = _world.Now;
-            var frame = await handler.RespondAsync(channel, body, CancellationToken.None);
-            if (_world.Now > arrivedAt && !Time.HasEnded && !IsStopping)
-            {
-                _cluster.Moves.CheckResponse(this, body, frame);
-            }
-
-            return frame;
+            frame = await handler.RespondAsync(channel, body, CancellationToken.None);
         }
-        catch (Exception closed) when (closed is InvalidDataException or ObjectDisposedException)
+        catch (ObjectDisposedException) when (IsEnding)
         {
             return null;
         }
+        catch (InvalidDataException) when (_hasEndedByItself || _cluster.HasFoldersOfFormerHistory)
+        {
+            // No frame is ever damaged. A node refuses a sound one only because of its own folder.
+            return null;
+        }
+
+        if (_world.Now > arrivedAt && !IsEnding)
+        {
+            _cluster.Moves.CheckResponse(this, body, frame);
+        }
+
+        return frame;
     }
 
     /// <summary>Serves the request of a client or an operator.</summary>
@@ -120,7 +129,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
         where T : class?
     {
         await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(1), Time), _ended.Task);
-        if (Time.HasEnded || IsStopping)
+        if (IsEnding)
         {
             return null;
         }
@@ -132,7 +141,8 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
             await Task.WhenAny(serving, _ended.Task);
             return Time.HasEnded ? null : await serving;
         }
-        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
+        catch (Exception ended)
+            when (ended is OperationCanceledException || (ended is ObjectDisposedException && IsEnding))
         {
             return null;
         }

@@ -16,6 +16,9 @@ internal sealed class RowWrite(string? value, TimeSpan start)
 
     public TimeSpan AcknowledgedAt { get; set; } = TimeSpan.MaxValue;
 
+    /// <summary>When its node responded or ended. It has got its timestamp by then, or never gets one.</summary>
+    public TimeSpan EndedAt { get; set; } = TimeSpan.MaxValue;
+
     /// <summary>When a linearizable read first showed it.</summary>
     public TimeSpan ShownAt { get; set; } = TimeSpan.MaxValue;
 
@@ -51,8 +54,11 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
 
     private bool WritesToOneDisk => promise is Promise.ReadAll or Promise.Sloppy;
 
+    /// <summary>Of two writes that are further apart, the later one has the later timestamp.</summary>
+    private TimeSpan ClockMargin => skew + TimeSpan.FromMilliseconds(1);
+
     /// <summary>Only clocks order writes with w=1.</summary>
-    private TimeSpan Margin => WritesToOneDisk ? skew + TimeSpan.FromMilliseconds(1) : TimeSpan.Zero;
+    private TimeSpan Margin => WritesToOneDisk ? ClockMargin : TimeSpan.Zero;
 
     public void Add(RowWrite write) => _writes.Add(write);
 
@@ -121,6 +127,18 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
         )
         || _linearizableReads.Exists(read =>
             read.Value != write.Value && read.Start > write.DoneAt && read.End < before
+        )
+        || (write.Value is null && HasPutWithLaterTimestamp(write, before));
+
+    /// <summary>
+    /// A delete with an unknown outcome may arrive at any time, but it keeps its timestamp and loses to such a put. The
+    /// reverse does not hold: a late put may find that the tombstone of a later delete is forgotten.
+    /// </summary>
+    private bool HasPutWithLaterTimestamp(RowWrite delete, TimeSpan before) =>
+        _writes.Exists(put =>
+            put is { Value: not null, MayBeLost: false }
+            && put.Start - ClockMargin > delete.EndedAt
+            && put.DoneAt < before
         );
 
     private string? JudgeVersions(IReadOnlyList<string> shown, TimeSpan start)

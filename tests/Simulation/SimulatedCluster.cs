@@ -61,6 +61,9 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>Whether a disk was lost, and the others are not known to have made up for it.</summary>
     public bool LacksDisk { get; set; }
 
+    /// <summary>Whether the cluster was recovered, and a node may have yet to sort out its replicas.</summary>
+    public bool HasFoldersOfFormerHistory { get; set; }
+
     public SimulatedNode this[string name] => _nodes.Find(node => node.Name == name)!;
 
     /// <summary>Starts the first members, and waits for a leader.</summary>
@@ -167,7 +170,7 @@ internal sealed class SimulatedCluster : IDisposable
                     .FirstOrDefault(difference => difference is not null);
         });
         World.Note("all replicas are equal");
-        LacksDisk = false;
+        LacksDisk = HasFoldersOfFormerHistory = false;
     }
 
     public void Dispose()

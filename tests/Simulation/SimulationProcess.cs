@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Simulation.Features;
 using RaftCluster.Tests.Simulation.Sites;
 
@@ -73,10 +75,7 @@ internal static class SimulationProcess
         ThreadPool.GetMaxThreads(out var threads, out _);
         Assert.Equal(1, threads);
 #if CHAOS
-        RaftCluster.StateMachine.Mutant.Begin(
-            Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
-            static () => ProcessTime.Current
-        );
+        Mutant.Begin(Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"), static () => ProcessTime.Current);
 #endif
         var (test, run) = SimulationOf(Environment.GetEnvironmentVariable(KindVariable));
         var (hasFailed, simulated) = (false, TimeSpan.Zero);
@@ -90,7 +89,7 @@ internal static class SimulationProcess
                 (_, why) => world.Fail(why),
                 new ProcessTime(world, TimeSpan.Zero)
             ).UseForProcess();
-            var written = await run(world);
+            var written = await RunCheckingInvariantsAsync(world, run);
             simulated += world.Now;
             Console.WriteLine($"seed {seed}: trace {world.Trace:x16}, {written} writes in {World.Show(world.Now)} s");
             if (world.Violation is { } violation)
@@ -110,6 +109,28 @@ internal static class SimulationProcess
                 + "processor time"
         );
         return hasFailed ? 1 : 0;
+    }
+
+    /// <summary>A node exits as soon as an invariant breaks, so no handler of the product may hide that here.</summary>
+    private static async Task<int> RunCheckingInvariantsAsync(World world, Func<World, Task<int>> run)
+    {
+        AppDomain.CurrentDomain.FirstChanceException += FailIfBroken;
+        try
+        {
+            return await run(world);
+        }
+        finally
+        {
+            AppDomain.CurrentDomain.FirstChanceException -= FailIfBroken;
+        }
+
+        void FailIfBroken(object? sender, FirstChanceExceptionEventArgs thrown)
+        {
+            if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
+            {
+                world.Fail($"{broken.Message}\n{Environment.StackTrace}");
+            }
+        }
     }
 
     private static (string Test, Func<World, Task<int>> Run) SimulationOf(string? kind) =>

@@ -70,6 +70,9 @@ internal sealed class LinkedSites : IDisposable
     /// <summary>How many pages of the log were sent to links that had not managed to apply their deltas.</summary>
     public int PagesWithoutDeltas { get; set; }
 
+    /// <summary>After how many settles a node had the progress of its subscription stored as deltas.</summary>
+    public int SettlesWithDeltas { get; set; }
+
     /// <summary>Starts the nodes that are due and has the logs go on, from now on.</summary>
     public void Beat()
     {

@@ -82,7 +82,7 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
     /// <summary>A site forgets a tombstone only when all have it. A site that goes back may lose it again.</summary>
     private void RequireDeletedEverywhere(SiteNode node, byte[] recordKey, RowVersions tombstone)
     {
-        foreach (var site in sites.All.Where(site => !site.WentBack && !node.Site.WentBack))
+        foreach (var site in sites.All.Where(site => !site.IsRecovering && !node.Site.IsRecovering))
         {
             using var rows = site.Foremost.Store.Read();
             if (

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Simulation.Sites;
@@ -6,6 +7,11 @@ namespace RaftCluster.Tests.Simulation.Sites;
 /// <summary>One cluster among the sites.</summary>
 internal sealed class SimulatedSite
 {
+    /// <summary>The id to which it has gone back; null unless it is recovering.</summary>
+    private ulong? _staleId;
+
+    private long _recoveredRevision;
+
     public SimulatedSite(string name, LinkedSites sites, TemporaryFolder folder, int? size)
     {
         var world = sites.World;
@@ -39,8 +45,37 @@ internal sealed class SimulatedSite
     /// <summary>A node that has applied the most entries.</summary>
     public SiteNode Foremost => Nodes.MaxBy(node => node.Store.Applied.Index)!;
 
-    /// <summary>Whether it was ever set back or restored.</summary>
-    public bool WentBack { get; set; }
+    /// <summary>Whether it was set back or restored, and may still get writes that it has lost.</summary>
+    public bool IsRecovering => _staleId is not null;
+
+    /// <summary>How many of its comparisons may still report rows that differed during a recovery.</summary>
+    public int ExcusedComparisons { get; set; }
+
+    /// <summary>Whether a revision may have brought back writes that it had lost.</summary>
+    public bool MayBeOfRecovery(long revision) => IsRecovering || revision <= _recoveredRevision;
+
+    /// <summary>Notes that its nodes have just got an earlier state.</summary>
+    public void BeginRecovery()
+    {
+        using var rows = Foremost.Store.Read();
+        _staleId = OwnSite.Read(rows)!.Id;
+    }
+
+    /// <summary>
+    /// Ends a recovery while all sites are equal, if it has a new id. Without one it may yet learn of its rollback,
+    /// because rows also travel by a third site.
+    /// </summary>
+    public bool TryEndRecovery()
+    {
+        using var rows = Foremost.Store.Read();
+        if (!IsRecovering || OwnSite.Read(rows)!.Id == _staleId)
+        {
+            return false;
+        }
+
+        (_staleId, _recoveredRevision) = (null, rows.Position.Revision);
+        return true;
+    }
 
     public override string ToString() => Name;
 }

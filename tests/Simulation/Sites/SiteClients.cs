@@ -115,18 +115,32 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
 
     private async Task ReadAsync(SimulatedSite site, string table, string key)
     {
-        var here = history.Of(table, key).FindAll(write => write.KnownAt.ContainsKey(site));
+        var own = history
+            .Of(table, key)
+            .FindAll(write => write.Site == site && write.IsCertain && write.KnownAt.ContainsKey(site));
         var reply = await sites.SendAsync(site, "GET", $"/v1/tables/{table}/rows/{key}");
 
         // A site that went back may get its own later writes after those that they have replaced.
-        if (
-            reply.IsDone
-            && !site.WentBack
-            && history[(string)reply.Json["v"]!] is var shown
-            && shown.ReplacedBy.Find(later => later.Site == site && here.Contains(later)) is { } replacing
-        )
+        if (site.IsRecovering)
         {
-            world.Fail($"a read at {site} shows {shown.Mark} after {replacing}");
+            return;
+        }
+
+        if (reply.IsDone)
+        {
+            var shown = history[(string)reply.Json["v"]!];
+            if (shown.ReplacedBy.Find(own.Contains) is { } replacing)
+            {
+                world.Fail($"a read at {site} shows {shown.Mark} after {replacing}");
+            }
+        }
+        else if (reply.Status == 404 && own.FindLast(write => !write.IsDelete) is { } put)
+        {
+            var deletes = history.Of(table, key).FindAll(write => write is { IsDelete: true, CommittedAt: not null });
+            world.Require(
+                deletes.Exists(delete => !delete.ReplacedBy.Exists(own.Contains)),
+                $"a read at {site} finds no row, although no delete follows or conflicts with {put}"
+            );
         }
     }
 }

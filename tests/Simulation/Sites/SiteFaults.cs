@@ -75,6 +75,16 @@ internal sealed class SiteFaults(
         await sites.HealAsync();
         await _recovery;
         await audit.RunAsync();
+        foreach (var site in sites.All)
+        {
+            if (site.TryEndRecovery())
+            {
+                // A comparison reports at its end, and each link may be in the middle of one.
+                _world.Note($"{site} has recovered");
+                sites.All.ForEach(one => one.ExcusedComparisons = sites.All.Count - 1);
+            }
+        }
+
         await Task.WhenAll(workers.Values.Select(one => one.FinishAsync()));
         clients.IsHomeInDoubt = false;
         clients.ChangeHomeRow();
@@ -112,10 +122,11 @@ internal sealed class SiteFaults(
             site.History = new History((ulong)_world.Random.NextInt64(), site.History.Epoch + 1);
         }
 
-        site.WentBack = clients.IsHomeInDoubt = true;
+        clients.IsHomeInDoubt = true;
         history.NoteSetBack(site, length, audit.EqualAt);
         site.Nodes.ForEach(node => node.Empty());
         site.Log.SetBack(length);
+        site.BeginRecovery();
         workers[site].NoteSetBack(site.Log.TimeOf(length));
 
         // A restored site waits for its operator, and so does one that is set back to before the operator's commands.

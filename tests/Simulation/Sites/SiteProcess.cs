@@ -108,12 +108,16 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
         var world = _sites.World;
         world.Note($"{_node} logs: {formatter(state, exception)}");
         world.Require(logLevel < LogLevel.Error, $"{_node} logs an error: {exception}");
-        world.Require(eventId.Id != SetBackWarning || _node.Site.WentBack, $"{_node} takes its folders for old ones");
+        world.Require(
+            eventId.Id != SetBackWarning || _node.Site.IsRecovering,
+            $"{_node} takes its folders for old ones"
+        );
 
         // A comparison would otherwise hide what a link has skipped.
-        world.Require(
-            eventId.Id != DifferenceWarning || _sites.All.Exists(site => site.WentBack),
-            $"{_node} finds rows that its link should have brought"
-        );
+        if (eventId.Id == DifferenceWarning && !_sites.All.Exists(site => site.IsRecovering))
+        {
+            world.Require(_node.Site.ExcusedComparisons > 0, $"{_node} finds rows that its link should have brought");
+            _node.Site.ExcusedComparisons--;
+        }
     }
 }

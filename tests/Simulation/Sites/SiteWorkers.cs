@@ -37,9 +37,6 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     /// <summary>How often the site has gone back. A worker drops the events that it has taken before.</summary>
     private int _setBacks;
 
-    /// <summary>Whether a node of the site was seen with progress that is stored as deltas.</summary>
-    public bool HasSeenDeltas { get; private set; }
-
     public Task SubscribeAsync()
     {
         var retries = string.Join(',', Enumerable.Repeat("\"1s\"", _retries));
@@ -91,11 +88,11 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
         if ((await sites.SendAsync(site, "POST", $"{Path}/settle", json)).IsDone && setBacks == _setBacks)
         {
             finished.ForEach(write => _settledAt.TryAdd(write, world.Now));
-            HasSeenDeltas = HasSeenDeltas || site.Nodes.Exists(HasDeltas);
+            sites.SettlesWithDeltas += site.Nodes.Exists(HasDeltas) ? 1 : 0;
         }
     }
 
-    /// <summary>Works until every put of this site was done, also those that are dead letters.</summary>
+    /// <summary>Works until every write of this site was done, also those that are dead letters.</summary>
     public Task FinishAsync() =>
         world.UntilAsync(async () =>
         {
@@ -146,35 +143,41 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
         return rows.Get(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name), rows.Position.Revision)!.Revision;
     }
 
-    /// <summary>The puts that must be delivered here, and that no worker has done.</summary>
+    /// <summary>The writes that must be delivered here, and that no worker has done.</summary>
     private IEnumerable<SharedWrite> FindUndone()
     {
         var start = ReadStart();
         return history
-            .Writes.Where(write => write is { Table: SharedHistory.Record, IsDelete: false } && write.Site == site)
-            .Where(write => write.Revision > start && !_doneAt.ContainsKey(write));
+            .Rows.Where(row => row.Key.Table == SharedHistory.Record)
+            .SelectMany(row => row.Value)
+            .Where(write => write.Site == site && write.Revision > start && !_doneAt.ContainsKey(write));
     }
 
     private (string Id, SharedWrite? Write) Judge(JsonNode taken, TimeSpan start)
     {
         var id = (string)taken["id"]!;
-        if (taken["after"] is not { } after)
+        var revision = (long)taken["revision"]!;
+        var write = history
+            .Of(SharedHistory.Record, (string)taken["key"]!)
+            .Find(one => one.Site == site && one.Revision == revision);
+        if (write is null)
         {
+            // A site that went back gets its lost writes from the others. They may or may not be events again.
+            world.Require(
+                site.MayBeOfRecovery(revision),
+                $"{site} delivers none of its writes: {taken.ToJsonString()}"
+            );
             return (id, null);
         }
 
-        // A site that went back gets its lost writes from the others. They may or may not be events again.
-        var write = history[(string)after["v"]!];
-        if (site.WentBack && (write.Site != site || write.Revision != (long)taken["revision"]!))
-        {
-            return (id, null);
-        }
-
-        world.Require(write.Site == site, $"{site} delivers {write}: {taken.ToJsonString()}");
+        world.Require(
+            (string?)taken["after"]?["v"] == (write.IsDelete ? null : write.Mark),
+            $"{site} delivers {taken.ToJsonString()} for {write}"
+        );
         world.Require(_ids.TryAdd(write, id) || _ids[write] == id, $"{site} delivers under a second id: {write}");
 
         // A replay from "now" ends all claims, and its dead letters can be replayed at once.
-        if (write.Revision > ReadStart() && !_mayComeTwice.Contains(write.Revision!.Value))
+        if (write.Revision > ReadStart() && !_mayComeTwice.Contains(revision))
         {
             world.Require(_claimedUntil.GetValueOrDefault(write) <= world.Now, $"two workers have {write}");
             world.Require(_settledAt.GetValueOrDefault(write, start) >= start, $"{site} delivers the settled {write}");
