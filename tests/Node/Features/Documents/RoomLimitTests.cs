@@ -65,6 +65,28 @@ public sealed class RoomLimitTests : RoomTestBase
     }
 
     [Fact]
+    public void Fold_waits_for_the_rows_that_the_room_has_written()
+    {
+        var editor = Join();
+        Edit(editor, Updates.Insert(1, 0));
+        Send(editor, Messages.OfUpdate(Updates.Insert(1, 1)));
+        var write = Room.NextWrite()!;
+        Room.Finish(write, rejection: null);
+        Send(editor, Messages.OfUpdate(Updates.Insert(1, 2)));
+        Assert.False(Room.MustCatchUp);
+
+        // The table has no space for the third update, so the editor is asked for its complete state.
+        Room.Finish(Room.NextWrite()!, new CloseReason(CloseReason.Later, "full") { IsForSpace = true });
+        Send(editor, Updates.Answer(Updates.Insert(1, 0, 3)));
+        Assert.True(Room.MustCatchUp);
+
+        Apply(new RowChange(write.Id, DocumentRow.Write(write.Updates)));
+        Assert.False(Room.MustCatchUp);
+        Commit();
+        Assert.Single(Rows);
+    }
+
+    [Fact]
     public void Rows_of_a_long_fold_cause_no_other_fold()
     {
         var editor = Join();

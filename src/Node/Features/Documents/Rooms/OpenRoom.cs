@@ -34,6 +34,9 @@ internal sealed class OpenRoom
     private ChangeCursor? _cursor;
     private Task _writing = Task.CompletedTask;
     private bool _isWriting;
+
+    // The writing job waits for this while the room must catch up. A committed change or the room's end completes it.
+    private TaskCompletionSource? _nextChange;
     private volatile bool _isTickDue;
 
     // Why the room has ended; null while it is open.
@@ -140,6 +143,7 @@ internal sealed class OpenRoom
             }
 
             _joining.Clear();
+            _ = _nextChange?.TrySetResult();
         }
 
         Wake();
@@ -277,6 +281,7 @@ internal sealed class OpenRoom
         lock (_lock)
         {
             _room.Apply(revision, changes);
+            _ = _nextChange?.TrySetResult();
         }
     }
 
@@ -285,12 +290,14 @@ internal sealed class OpenRoom
     {
         try
         {
-            var write = FinishAndTakeNext(last: null, rejection: null);
-            while (write is not null)
+            while (await TakeNextAsync() is { } write)
             {
                 // WriteAsync returns null if the write was committed. One that changes no row needs no proposal.
                 var rejection = write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write);
-                write = FinishAndTakeNext(write, rejection);
+                lock (_lock)
+                {
+                    _room.Finish(write, rejection);
+                }
             }
         }
         catch (StorageException failure)
@@ -301,19 +308,27 @@ internal sealed class OpenRoom
         writing.SetResult();
     }
 
-    // Finishes the last write, if there was one, and takes the next.
-    private RoomWrite? FinishAndTakeNext(RoomWrite? last, CloseReason? rejection)
+    // Takes the next write, once the room is ready for it. Null ends the writing job.
+    private async ValueTask<RoomWrite?> TakeNextAsync()
     {
-        lock (_lock)
+        while (true)
         {
-            if (last is not null)
+            Task changed;
+            lock (_lock)
             {
-                _room.Finish(last, rejection);
+                var isOpen = _endReason is null;
+                if (!isOpen || !_room.MustCatchUp)
+                {
+                    var next = isOpen ? _room.NextWrite() : null;
+                    _isWriting = next is not null;
+                    return next;
+                }
+
+                _nextChange = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                changed = _nextChange.Task;
             }
 
-            var next = _endReason is null ? _room.NextWrite() : null;
-            _isWriting = next is not null;
-            return next;
+            await changed;
         }
     }
 

@@ -69,6 +69,12 @@ internal sealed class Room
 
     public bool HasWrites => !_queue.IsEmpty;
 
+    /// <summary>
+    /// Whether the next write should wait until this room's committed rows have come back through <see cref="Apply"/>.
+    /// A fold removes only the rows that the room knows. Planned too early, it could free none, and exceed a quota.
+    /// </summary>
+    public bool MustCatchUp => _queue.IsFoldNext && _awaitingCommit.Count > 0;
+
     /// <summary>Adds an editor. A writer is asked for what the rows lack, which is its offline edits.</summary>
     public void Join(Editor editor)
     {

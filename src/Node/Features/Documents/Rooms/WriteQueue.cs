@@ -32,6 +32,9 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     public bool IsEmpty => _waiting.Count == 0 && _foldSteps.Count == 0;
 
+    /// <summary>Whether <see cref="Next"/> would plan a fold.</summary>
+    public bool IsFoldNext => _foldSteps.Count == 0 && _waiting.TryPeek(out var next) && next.IsFold;
+
     /// <summary>The bytes of memory for all that is not stored yet.</summary>
     public long Memory =>
         _foldSteps.Count == 0
