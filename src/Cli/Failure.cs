@@ -150,7 +150,8 @@ internal sealed record Failure(
         {
             { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
                 + "'raftctl token set' changes a token's limits.",
-            // Without that code, the response is from something else, such as a proxy.
+            { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
+            // Without the code rate-limited, the response is from something else, such as a proxy.
             { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
             _ => "A majority of the nodes must run; 'raftctl status' shows which do.",
         };

@@ -43,4 +43,10 @@ public enum FailureKind : byte
 
     /// <summary>Only another site, the row's home, may write the row. The detail is a message for people.</summary>
     NotHome = 13,
+
+    /// <summary>
+    /// The version vector of a shared row has no space for the site's spare origin. The same request succeeds once the
+    /// site has caught up with the others.
+    /// </summary>
+    TooManyOrigins = 14,
 }

@@ -38,8 +38,9 @@ internal static class Rejections
             Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
             {
                 Revision = failed.Revision,
-                // A retry can succeed: the row's home may be moving, or the retry may be routed to it.
-                Retryable = failed.Kind == FailureKind.NotHome,
+                // A retry can succeed: the row's home may be moving, the retry may be routed to it, or this site may
+                // have caught up by then.
+                Retryable = failed.Kind is FailureKind.NotHome or FailureKind.TooManyOrigins,
             },
             _ => null,
         };
@@ -128,7 +129,7 @@ internal static class Rejections
             FailureKind.LeaseFull => ProblemCode.LeaseFull,
             FailureKind.RowAbsent => ProblemCode.Absent,
             FailureKind.Leaderless => ProblemCode.Malformed,
-            FailureKind.NotHome => ProblemCode.NotHome,
+            FailureKind.NotHome or FailureKind.TooManyOrigins => ProblemCode.NotHome,
             FailureKind.ConflictOpen => ProblemCode.ConflictOpen,
             FailureKind.QuotaExceeded => ProblemCode.QuotaExceeded,
             FailureKind.ResultTooLarge => ProblemCode.TooLarge,

@@ -118,9 +118,9 @@ internal sealed partial class EntryApplication
         }
 
         var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
-        // Store the outcome for retries. A failure for a changed table definition is not stored, so that a retry runs
-        // again.
-        if (frame.Key is { } keyToStore && outcome is not Outcome.Failed { Kind: FailureKind.TableChanged })
+        // Store the outcome for retries, unless it is a failure that a retry can overcome.
+        var isTemporary = outcome is Outcome.Failed { Kind: FailureKind.TableChanged or FailureKind.TooManyOrigins };
+        if (frame.Key is { } keyToStore && !isTemporary)
         {
             _storedOutcomes.Store(keyToStore, position.Time, outcome);
         }

@@ -151,6 +151,13 @@ public abstract partial record Operation
                 && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
             )
             {
+                // A device never repeats a rejected write. This reason passes by itself, so the whole upload fails
+                // instead, and the device sends it again.
+                if (kind == FailureKind.TooManyOrigins)
+                {
+                    _ = context.Fail(kind, reason);
+                }
+
                 return (kind == FailureKind.NotHome ? RejectionKind.NotHome : RejectionKind.ConflictOpen, reason);
             }
 

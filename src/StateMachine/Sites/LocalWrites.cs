@@ -63,9 +63,9 @@ internal static class LocalWrites
             return null;
         }
 
-        if (RejectWriter(rows, shared, table, key) is { } reason)
+        if (RejectWriter(rows, shared, table, key) is { } rejection)
         {
-            return (FailureKind.NotHome, reason);
+            return rejection;
         }
 
         var mustResolveConflicts = table.Rule == ConflictRule.Prompt;
@@ -84,8 +84,20 @@ internal static class LocalWrites
     }
 
     /// <summary>Why this site may not write a row now, whichever versions the write replaces; null if it may.</summary>
-    public static string? RejectWriter(Overlay rows, SharedTables shared, SharedTable table, ReadOnlySpan<byte> key) =>
-        shared.RejectUnlessHome(table, key) ?? OriginLimit.Reject(rows, shared, table, key);
+    public static (FailureKind Kind, string Why)? RejectWriter(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        ReadOnlySpan<byte> key
+    )
+    {
+        if (shared.RejectUnlessHome(table, key) is { } notHome)
+        {
+            return (FailureKind.NotHome, notHome);
+        }
+
+        return OriginLimit.Reject(rows, shared, table, key) is { } full ? (FailureKind.TooManyOrigins, full) : null;
+    }
 
     /// <summary>
     /// Stamps the rows of a transaction, all with one time. Each replaces all versions that this cluster has.

@@ -53,10 +53,11 @@ internal readonly partial struct RowMerge(
 
         // A resolution is a local write, so the same rules say whether this site may write the row.
         if (
-            remote.IsResolution && LocalWrites.RejectWriter(rows, shared, sharedTable, remote.Key.Span) is { } rejection
+            remote.IsResolution
+            && LocalWrites.RejectWriter(rows, shared, sharedTable, remote.Key.Span) is var (kind, reason)
         )
         {
-            rows.Fail(FailureKind.NotHome, rejection);
+            rows.Fail(kind, reason);
             return false;
         }
 

@@ -42,6 +42,43 @@ public sealed class OriginLimitTests : IDisposable
         Assert.Equal(OriginLimit.MaxOrigins + 1, VectorOf("full").Origins.Length);
     }
 
+    [Fact]
+    public void Rejected_write_succeeds_later_with_the_same_idempotency_key()
+    {
+        FillRow("newest");
+        UseOrigin(spare: LastSpare + 1);
+        var put = new Operation.Put(Table, Bytes("full"), Bytes("{}"), SystemTables.ContentType);
+        var key = new IdempotencyOptions("key", RequestHash: 0, KeepForMs: 60_000, KeepAtMost: 100);
+        var request = EntryCodec.EncodeFramed(key, [], EntryCodec.EncodeTransaction(Transaction.Of(put)));
+
+        AssertRejected(_store.DoEncoded(request));
+        UseOrigin(spare: null);
+
+        Assert.IsType<Outcome.Transacted>(_store.DoEncoded(request));
+        Assert.Equal("{}", _store.Value("full", table: Table));
+    }
+
+    [Fact]
+    public void Upload_fails_as_a_whole_so_that_the_device_repeats_it()
+    {
+        FillRow("newest");
+        UseOrigin(spare: LastSpare + 1);
+        var delete = new UploadRow(Table: 0, Bytes("full"), Bytes(_store.Value("full", table: Table)!), Value: default);
+        var upload = new Operation.Upload(
+            new UploadSender(Bytes("device"), Number: 1, Hash: 0),
+            MaxRowLength: 100,
+            [new UploadTable(Table, Columns: [])],
+            [new UploadedWrite(Wins: true, [delete])],
+            Rejected: []
+        );
+
+        AssertRejected(_store.Do(upload));
+        UseOrigin(spare: null);
+
+        Assert.IsType<Outcome.Transacted>(_store.Do(upload));
+        Assert.Null(_store.Value("full", table: Table));
+    }
+
     public void Dispose()
     {
         _store.Dispose();
@@ -51,7 +88,7 @@ public sealed class OriginLimitTests : IDisposable
     private static ulong OriginOf(uint number) => (SiteNames.HashOf("eu") << 32) | number;
 
     private static void AssertRejected(Outcome outcome) =>
-        Assert.Equal(FailureKind.NotHome, Assert.IsType<Outcome.Failed>(outcome).Kind);
+        Assert.Equal(FailureKind.TooManyOrigins, Assert.IsType<Outcome.Failed>(outcome).Kind);
 
     /// <summary>Writes the row <c>full</c> once under each spare origin up to <see cref="LastSpare"/>.</summary>
     private void FillRow(string rule)

@@ -66,6 +66,7 @@ internal static class UploadSpec
             [
                 ProblemCode.OutOfStep,
                 ProblemCode.QuotaExceeded,
+                ProblemCode.NotHome,
                 ProblemCode.DiskFull,
                 ProblemCode.NotSupported,
             ],

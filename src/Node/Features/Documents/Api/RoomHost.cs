@@ -71,6 +71,11 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             null => null,
             { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(CloseReason.Restart, problem.Detail),
             { Code: ProblemCode.QuotaExceeded } => new(CloseReason.Later, problem.Detail) { IsForSpace = true },
+            _ when decision.Proposal
+                    is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TooManyOrigins } } => new(
+                CloseReason.Later,
+                problem.Detail
+            ),
             { Code: ProblemCode.Fenced } => new(CloseReason.Rejected + 409, "a lock guards the document's rows"),
             _ => DocumentRequests.ClosingOf(problem),
         };
