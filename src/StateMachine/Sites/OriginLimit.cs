@@ -33,7 +33,7 @@ internal static class OriginLimit
             return null;
         }
 
-        return $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} was written under {MaxOrigins} origins, so after "
-            + "a restart this site writes it only once it has heard all other sites; nothing changed";
+        return $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} has reached the limit of {MaxOrigins} origins, "
+            + "so after a restart this site writes it only once it has heard all other sites; nothing changed";
     }
 }

@@ -207,7 +207,7 @@ internal sealed class DefinitionSync(LocalSite local)
         }
 
         // The table is not shared here. If it was once copied from this very sharing, this site has left it, and must
-        // not create it again just because the other site has not noticed yet. Once it has, the record is gone.
+        // not create it again just because the other site has not noticed yet.
         return wasCopiedFromRemoteSharing;
     }
 

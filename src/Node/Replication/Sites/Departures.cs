@@ -23,17 +23,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </code>
 /// The entry is removed once the reason is known.
 /// </para>
-/// <para>
-/// If A leaves, its entry stays, and stands for that departure: A reports it to B, and ignores B's offer of the table.
-/// The entry is removed once B has noticed: B no longer advertises the table, or has already added A again.
-/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
 {
     /// <summary>
-    /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates. Also
-    /// forgets this site's own departures that the other site has noticed.
+    /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
     /// <returns>Whether the site's row was written. The link then discards the page, and requests it again.</returns>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
@@ -48,23 +43,12 @@ internal sealed class Departures(LocalSite local)
 
         // First the rare case of tables that were never copied from that site, and then those that were.
         await HandleLeftBeforeCopyAsync(self, site, head, stop);
-        var offers = head
-            .Tables.DistinctBy(static table => table.Name)
-            .ToDictionary(static table => table.Name, StringComparer.Ordinal);
+        var advertised = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
         var copied = site.Copied;
-        foreach (var copy in site.Copied)
+        foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
         {
-            if (!offers.TryGetValue(copy.Table, out var offer))
-            {
-                var isResolved = await TryResolveDepartureAsync(self, site, head, copy, stop);
-                copied = isResolved ? copied.Remove(copy) : copied.Replace(copy, copy.Silenced());
-            }
-            else if (WasAddedAgain(self, copy, offer))
-            {
-                // This is stored before the link confirms the new definition. Otherwise the other site would take the
-                // old departure for a new one, and remove this site again.
-                copied = copied.Remove(copy);
-            }
+            var isResolved = await TryResolveDepartureAsync(self, site, head, copy, stop);
+            copied = isResolved ? copied.Remove(copy) : copied.Replace(copy, copy.Silenced());
         }
 
         if (copied.SequenceEqual(site.Copied))
@@ -89,26 +73,6 @@ internal sealed class Departures(LocalSite local)
                     + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
             )
             : null;
-
-    /// <summary>
-    /// Whether this site has left a table, and was removed and added again without seeing a head in between.
-    /// </summary>
-    private bool WasAddedAgain(OwnSite self, CopiedTable copy, AdvertisedTable offer)
-    {
-        // The usual case needs no reads: the other site still follows the sharing that the copy was made into.
-        if (copy.LocalBase != 0 && offer.CopiedRequesterBase == copy.LocalBase)
-        {
-            return false;
-        }
-
-        using var rows = local.Store.Read();
-        var table = local.Definitions.Find(rows, copy.Table, rows.Position.Revision);
-        var lineage = TableLineage.OfSharing(
-            TableLineage.Read(rows, copy.Table).Text,
-            table?.Definition.Sharing ?? default
-        );
-        return lineage.IsInvitedBack(TableLineage.Of(offer), offer.CopiedRequesterBase, self.Name);
-    }
 
     /// <summary>Brings the local definition in line with the fact that the site no longer advertises a table.</summary>
     /// <returns>False if the reason is still unknown, so that a later page must decide.</returns>

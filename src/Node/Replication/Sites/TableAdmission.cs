@@ -1,4 +1,6 @@
+using System.Text;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -55,6 +57,10 @@ internal sealed class TableAdmission(LocalSite local)
             ?? RejectIfOfferMayBeStale(pair, self);
     }
 
+    // Whether a site has started a sharing. The upper 32 bits of a sharing's id are the hash of its site's name.
+    private static bool IsOfSite(ulong sharing, string site) =>
+        SiteNames.AreOfOneSite(sharing, SiteNames.HashOf(site) << 32);
+
     /// <summary>
     /// Blocks a table that has rows from an earlier sharing. Unsharing discards the stamps and tombstones. So an old
     /// row can't be told from a new one, and would return where it was deleted since. The values of sum columns would
@@ -104,7 +110,7 @@ internal sealed class TableAdmission(LocalSite local)
         var sharingsKnownToOther = otherLineage.Merged.Concat(
             otherLineage.FormerSharings.Select(static former => former.Base)
         );
-        return remembersEarlierSharing || sharingsKnownToOther.Any(sharing => TableLineage.IsOfSite(sharing, site));
+        return remembersEarlierSharing || sharingsKnownToOther.Any(sharing => IsOfSite(sharing, site));
     }
 
     /// <summary>
@@ -143,14 +149,14 @@ internal sealed class TableAdmission(LocalSite local)
     /// it. That site was then an earlier cluster, which this one replaces.
     /// </summary>
     private static bool ReplacesLostSite(TablePair pair, string self) =>
-        pair.LocalLineage.FormerSharings.IsEmpty
-        && pair.RemoteLineage.Merged.Any(sharing => TableLineage.IsOfSite(sharing, self));
+        pair.LocalLineage.FormerSharings.IsEmpty && pair.RemoteLineage.Merged.Any(sharing => IsOfSite(sharing, self));
 
     /// <summary>Whether a third site has a different table of that name, which this site could join instead.</summary>
     private static bool IsCompetingTable(TablePair pair, AdvertisedTable thirdTable)
     {
         var offered = pair.RemoteLineage;
-        var third = TableLineage.Of(thirdTable);
+        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(thirdTable.Definition)).Sharing;
+        var third = TableLineage.OfSharing(thirdTable.Lineage, sharing);
         if (third.IsSameTable(offered))
         {
             return false;

@@ -113,14 +113,6 @@ internal sealed record TableLineage(
         return new TableLineage(sharing.Base, sharing.Edition, Merged: [], FormerSharings: [.. left]);
     }
 
-    /// <summary>The lineage of a table that another site advertises.</summary>
-    public static TableLineage Of(AdvertisedTable table) =>
-        OfSharing(table.Lineage, StoredDefinition.Read(Encoding.UTF8.GetBytes(table.Definition)).Sharing);
-
-    /// <summary>Whether a site has started a sharing, whose id begins with the hash of that site's name.</summary>
-    public static bool IsOfSite(ulong sharing, string site) =>
-        SiteNames.AreOfOneSite(sharing, SiteNames.HashOf(site) << 32);
-
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
     public bool IsSameTable(TableLineage other) => Sharings().Intersect(other.Sharings()).Any();
 
@@ -152,17 +144,6 @@ internal sealed record TableLineage(
 
         bool WasAddedAgain(OtherSharing former) =>
             hasOtherNoticedDeparture && other.Edition >= former.Edition + EditionsToReturn;
-    }
-
-    /// <summary>Whether this site has left the other's table, was added again, and has not joined it yet.</summary>
-    /// <param name="other">The table at the other site.</param>
-    /// <param name="copiedByOther">As for <see cref="HasLeft"/>.</param>
-    /// <param name="self">This site's name.</param>
-    public bool IsInvitedBack(TableLineage other, ulong copiedByOther, string self)
-    {
-        // If the other table has never merged with this site's, the lack of a copy there is no sign of anything.
-        var hasOtherMerged = other.Merged.Any(sharing => IsOfSite(sharing, self));
-        return IsNew && hasOtherMerged && WasPartOf(other) && !HasLeft(other, copiedByOther);
     }
 
     /// <summary>

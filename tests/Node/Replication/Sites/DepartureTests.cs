@@ -139,52 +139,6 @@ public sealed class DepartureTests
         Assert.Equal("{}", (await eu.GetAsync($"{Table}/rows/1")).Text);
     }
 
-    [Theory, Long]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Site_that_has_missed_its_removal_is_not_removed_again(bool sharesOldRows)
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        await using var ap = await StartAsync("ap");
-        await ShareAsync(Three, eu, us, ap);
-        await eu.SetAsync("1", "{}");
-        await MeetAsync(eu, us);
-
-        // The others still reach us, but us hears neither of its removal nor of its return.
-        foreach (var other in new[] { eu, ap })
-        {
-            await us.WriteAsync("PUT", $"/v1/sites/{OwnOf(other).Name}", UrlsOf(us));
-            await UntilAsync(async () => await us.WhyItWaitsAsync(other) is not null);
-        }
-
-        await us.WriteAsync("PUT", Table, Unshared);
-        await HasNoCopiesAsync(eu, "us");
-        await HasNoCopiesAsync(ap, "us");
-        Assert.Equal(("eu ap", "eu ap"), (await SitesAsync(eu), await SitesAsync(ap)));
-        await eu.WriteAsync("PUT", Table, Three);
-        await HasSitesAsync(ap, "eu us ap");
-
-        if (sharesOldRows)
-        {
-            await us.WriteAsync("PUT", Table, Three);
-            await LinkAsync(eu, us, ap);
-            await SaysAsync(us, eu, "rows from an earlier sharing");
-            await us.WriteAsync("PUT", Table, Unshared);
-        }
-
-        await us.WriteAsync("DELETE", Table);
-        await LinkAsync(eu, us, ap);
-
-        await us.SeesAsync("1", "{}");
-        await MeetAsync(eu, us);
-        await MeetAsync(ap, us);
-        Assert.Equal(
-            ("eu us ap", "eu us ap", "eu us ap"),
-            (await SitesAsync(eu), await SitesAsync(us), await SitesAsync(ap))
-        );
-    }
-
     [Fact, Long]
     public async Task Changes_of_the_definition_do_not_bring_a_site_back()
     {
