@@ -24,7 +24,7 @@ public sealed class HeldJobTests
             "lock",
             "j",
             "--ttl",
-            "3s",
+            isKilled ? "1h" : "3s",
             "--grace",
             "100ms",
             "--",

@@ -8,9 +8,9 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
 {
     private const int UsualRuns = 2;
 
-    private static int FirstSeed => SimulationProcess.Setting(SimulationProcess.SeedVariable) ?? 1;
+    private static int FirstSeed => SeedRange.First;
 
-    private static int Runs => SimulationProcess.Setting(SimulationProcess.RunsVariable) ?? UsualRuns;
+    private static int Runs => SeedRange.Count ?? UsualRuns;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
@@ -15,13 +14,12 @@ namespace RaftCluster.Tests.Simulation;
 /// </summary>
 internal static class SimulationProcess
 {
-    public const string SeedVariable = "RAFT_SIMULATION_SEED";
-    public const string RunsVariable = "RAFT_SIMULATION_RUNS";
     public const string Leaderless = "leaderless";
     public const string Sites = "sites";
     public const string Features = "features";
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
+    private const string MutantVariable = "RAFTCLUSTER_MUTANT";
 
     /// <summary>Starts the process, and waits for its end.</summary>
     /// <returns>Its exit code, and its output: a line for each seed, up to the report of a failure.</returns>
@@ -51,8 +49,8 @@ internal static class SimulationProcess
                 ["DOTNET_TC_CallCountThreshold"] = "1000",
                 ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit"] = "0",
                 [KindVariable] = kind,
-                [SeedVariable] = $"{first}",
-                [RunsVariable] = $"{runs}",
+                [SeedRange.FirstVariable] = $"{first}",
+                [SeedRange.CountVariable] = $"{runs}",
             },
         };
         using var process = Process.Start(start)!;
@@ -65,9 +63,6 @@ internal static class SimulationProcess
         return (process.ExitCode, string.Concat(texts));
     }
 
-    public static int? Setting(string name) =>
-        Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
-
     /// <summary>The work of that process.</summary>
     /// <returns>Its exit code.</returns>
     public static async Task<int> RunHereAsync()
@@ -75,11 +70,11 @@ internal static class SimulationProcess
         ThreadPool.GetMaxThreads(out var threads, out _);
         Assert.Equal(1, threads);
 #if CHAOS
-        Mutant.Begin(Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"), static () => ProcessTime.Current);
+        Mutant.Begin(Environment.GetEnvironmentVariable(MutantVariable), static () => ProcessTime.Current);
 #endif
         var (test, run) = SimulationOf(Environment.GetEnvironmentVariable(KindVariable));
         var (hasFailed, simulated) = (false, TimeSpan.Zero);
-        var seeds = Enumerable.Range(Setting(SeedVariable)!.Value, Setting(RunsVariable)!.Value);
+        var seeds = Enumerable.Range(SeedRange.First, SeedRange.Count!.Value);
         foreach (var seed in seeds.TakeWhile(_ => !hasFailed))
         {
             var world = new World(seed);
@@ -97,10 +92,7 @@ internal static class SimulationProcess
                 hasFailed = true;
                 world.Notes.ForEach(Console.WriteLine);
                 Console.WriteLine($"seed {seed} fails {violation}");
-                Console.WriteLine(
-                    $"To repeat it: {SeedVariable}={seed} {RunsVariable}=1 tests/bin/Release/net10.0/RaftCluster.Tests "
-                        + $"-method '*.{test}'"
-                );
+                Console.WriteLine($"To repeat it: {CommandThatRepeats(test, seed)}");
             }
         }
 
@@ -109,6 +101,13 @@ internal static class SimulationProcess
                 + "processor time"
         );
         return hasFailed ? 1 : 0;
+    }
+
+    private static string CommandThatRepeats(string test, int seed)
+    {
+        var mutant = Environment.GetEnvironmentVariable(MutantVariable) is { } name ? $"{MutantVariable}={name} " : "";
+        return $"{mutant}{SeedRange.FirstVariable}={seed} {SeedRange.CountVariable}=1 "
+            + $"'{Environment.ProcessPath}' -method '*.{test}'";
     }
 
     /// <summary>A node exits as soon as an invariant breaks, so no handler of the product may hide that here.</summary>

@@ -12,7 +12,12 @@ public sealed class HandOverTests
     [Fact]
     public async Task The_chosen_node_leads_and_nothing_is_lost_under_load()
     {
-        await using var cluster = await TestCluster.StartAsync(3);
+        // A hand-over needs no timer, so none may fire within the test.
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) }
+        );
+        Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
         await using var load = new Load(cluster);
         var gaps = new List<double>();
         for (var round = 0; round < 6; round++)

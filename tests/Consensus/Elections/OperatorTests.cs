@@ -70,12 +70,17 @@ public sealed class OperatorTests
         await DoneAsync(cluster["n1"], "a");
         await cluster.StopAsync("n1");
         await cluster.StartAsync("n3");
-        using var soon = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        soon.CancelAfter(TimeSpan.FromSeconds(3));
 
-        var refused = Assert.IsType<LeadershipResult.Rejected>(await cluster["n3"].FailOverAsync(soon.Token));
+        // Every attempt must be rejected. One that ends before n2 has responded can't name the reason yet.
+        LeadershipResult.Rejected refused;
+        do
+        {
+            Cancellation.ThrowIfCancellationRequested();
+            using var soon = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+            soon.CancelAfter(TimeSpan.FromSeconds(3));
+            refused = Assert.IsType<LeadershipResult.Rejected>(await cluster["n3"].FailOverAsync(soon.Token));
+        } while (!refused.Why.Contains("n2 disagrees", StringComparison.Ordinal));
 
-        Assert.Contains("n2 disagrees", refused.Why, StringComparison.Ordinal);
         Assert.IsType<LeadershipResult.Done>(await cluster["n2"].FailOverAsync(Cancellation));
         await cluster["n3"].WaitForRevisionAsync(1, Cancellation);
     }

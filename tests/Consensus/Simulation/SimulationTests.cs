@@ -1,4 +1,4 @@
-using System.Globalization;
+using RaftCluster.Tests.Simulation;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
 
@@ -44,9 +44,5 @@ public sealed class SimulationTests
     private static void AssertKept(History history, int seed) =>
         Assert.True(history.Violation is null, history.Report(seed));
 
-    private static IEnumerable<int> Seeds(int usual) =>
-        Enumerable.Range(Setting("RAFT_SIMULATION_SEED") ?? 1, Setting("RAFT_SIMULATION_RUNS") ?? usual);
-
-    private static int? Setting(string name) =>
-        Environment.GetEnvironmentVariable(name) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
+    private static IEnumerable<int> Seeds(int usual) => Enumerable.Range(SeedRange.First, SeedRange.Count ?? usual);
 }

@@ -1,4 +1,6 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http.Locks;
@@ -66,10 +68,12 @@ public sealed class LockQueueTests
     [Fact]
     public async Task An_open_request_keeps_its_place_beyond_its_time_to_live()
     {
-        await using var node = await TestNode.LeaderAsync();
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var node = await TestNode.LeaderAsync(time: time);
         await AcquireAsync(node, "x");
         var waiting = await WaitingAsync(node, node, "y", "ttl=100ms");
         var place = Row(node)!.Waiters[0].Lease;
+        await Eventually.HoldsAsync("the request holds its lease", () => node.Leases.IsKeptAlive(place));
 
         // Another lease of the same length that nobody keeps ends meanwhile, twice.
         for (var times = 0; times < 2; times++)
@@ -77,7 +81,7 @@ public sealed class LockQueueTests
             var other = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"100ms"}"""))
                 .Json.GetProperty("id")
                 .GetInt64();
-            await node.WaitForEndOfLeaseAsync(other);
+            await AdvanceToEndAsync(other);
         }
 
         Assert.Equal(place, Row(node)!.Waiters[0].Lease);
@@ -85,8 +89,21 @@ public sealed class LockQueueTests
         Assert.Equal(place, Number(await waiting, "lease"));
 
         // From now on it lives by keep-alives alone.
-        await node.WaitForEndOfLeaseAsync(place);
+        await AdvanceToEndAsync(place);
         Assert.Null(Row(node));
+
+        Task AdvanceToEndAsync(long lease)
+        {
+            var ended = node.WaitForEndOfLeaseAsync(lease);
+            return Eventually.HoldsAsync(
+                "the lease has ended",
+                () =>
+                {
+                    time.Advance(TimeSpan.FromMilliseconds(50));
+                    return ended.IsCompletedSuccessfully;
+                }
+            );
+        }
     }
 
     [Fact]

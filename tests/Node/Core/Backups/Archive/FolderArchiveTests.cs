@@ -151,7 +151,8 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     {
         await StartAsync();
         await _node.ArchiveAsync("a");
-        Directory.Delete(Backups, recursive: true);
+        // A move is one step. A delete takes many, between which the node would write files again.
+        Directory.Move(Backups, _folder.Sub("removed"));
         var last = await _node.ArchiveAsync("b");
         await _node.UntilAsync(report => File.Exists(report.Newest!.Address));
         (await RestoreAsync()).Reaches(last);
