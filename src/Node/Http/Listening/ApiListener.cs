@@ -84,7 +84,7 @@ internal sealed class ApiListener : IDisposable
             listen.Use(HandshakeLimiter.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
 
             // isHttp2 is only a default. The meter uses the version that the handshake has negotiated.
-            listen.Use(static next => MeteredInput.Before(next, isHttp2: false));
+            listen.Use(next => MeteredInput.Before(next, isHttp2: false, time));
         }
 
         void ConfigurePlaintext(ListenOptions listen, HttpProtocols version)
@@ -97,7 +97,7 @@ internal sealed class ApiListener : IDisposable
                 listen.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             }
 
-            listen.Use(next => MeteredInput.Before(next, isHttp2: version == HttpProtocols.Http2));
+            listen.Use(next => MeteredInput.Before(next, isHttp2: version == HttpProtocols.Http2, time));
         }
     }
 

@@ -108,9 +108,13 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         _isExamined = _lastBuffer.Slice(examined).IsEmpty;
         _consumed += (int)_lastBuffer.Slice(_lastBuffer.Start, consumed).Length;
-        if (IsBufferEmpty)
+
+        // Start the buffer anew. The reader may leave an incomplete header each time, which moves to the front.
+        if (_frames.WrittenCount - _consumed < HeaderLength)
         {
+            var rest = _frames.WrittenSpan[_consumed..].ToArray();
             _frames.ResetWrittenCount();
+            _frames.Write(rest);
             _consumed = 0;
         }
     }

@@ -38,7 +38,9 @@ internal static class GatheredOutput
             // The server writes into a pipe instead of the socket, and SendAsync copies from there.
             var transport = connection.Transport;
             var responses = new Pipe(_options);
-            var sending = SendAsync(responses.Reader, transport.Output);
+            var refund = new WindowRefund(wakeSender: responses.Reader.CancelPendingRead);
+            connection.Features.Set(refund);
+            var sending = SendAsync(responses.Reader, refund, transport.Output);
             connection.Transport = new DuplexPipe(transport.Input, responses.Writer);
             try
             {
@@ -64,7 +66,7 @@ internal static class GatheredOutput
     /// <summary>
     /// Copies all waiting responses to the socket with one flush, until the server or the client has finished.
     /// </summary>
-    private static async Task SendAsync(PipeReader responses, PipeWriter output)
+    private static async Task SendAsync(PipeReader responses, WindowRefund refund, PipeWriter output)
     {
         try
         {
@@ -78,6 +80,9 @@ internal static class GatheredOutput
                 }
 
                 responses.AdvanceTo(read.Buffer.End);
+
+                // The server flushes only complete frames, so another one may follow here.
+                refund.WriteTo(output);
             } while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
         }
         catch (Exception disconnected) when (disconnected is IOException or OperationCanceledException)

@@ -12,7 +12,10 @@ namespace RaftCluster.Node.Http.Listening;
 /// </summary>
 /// <param name="input">What the client sends.</param>
 /// <param name="unread">Counts the bytes by request.</param>
-internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : MeteredInput(input)
+/// <param name="refund">Returns the bytes of late frames to the client's flow control window.</param>
+/// <param name="time">The node's clock.</param>
+internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, WindowRefund refund, TimeProvider time)
+    : MeteredInput(input)
 {
     // A connection starts with a fixed preface, and continues with frames (RFC 9113). The header of a frame is
     // payload length:u24, kind:u8, flags:u8, a reserved bit and stream id:u31. Each request has its own stream.
@@ -32,6 +35,8 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
 
     /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
     private readonly byte[] _frameStart = new byte[HeaderLength + 1];
+
+    private readonly LateData _lateData = new(unread, refund, time);
 
     /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
     private int _arrivedBytes = -PrefaceLength;
@@ -53,7 +58,22 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     }
 
     /// <summary>Called before each read: waits until the budget covers the bytes that are still unread.</summary>
-    protected override ValueTask ReserveAsync() => unread.IsReserved ? default : WaitForMemoryAsync();
+    /// <remarks>It waits only between frames: one that the server has begun to read can't be hidden.</remarks>
+    protected override ValueTask ReserveAsync() =>
+        unread.IsReserved || _arrivedBytes != 0 ? default : WaitForMemoryAsync();
+
+    /// <inheritdoc/>
+    protected override ReadOnlySequence<byte> Admit(in ReadOnlySequence<byte> received)
+    {
+        var restOfFrame = Math.Min(received.Length, BytesToNextFrame(received));
+        if (restOfFrame > 0 && !unread.IsReserved)
+        {
+            // Stop at the end of this frame, so that the next read can wait for memory.
+            return received.Slice(0, restOfFrame);
+        }
+
+        return received.Slice(0, restOfFrame + _lateData.Hide(received.Slice(restOfFrame), _newestStream));
+    }
 
     /// <summary>Follows the frames in the bytes that the server has consumed, and counts each complete one.</summary>
     protected override void Count(in ReadOnlySequence<byte> consumed, long left)
@@ -66,6 +86,23 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
                 rest = rest[Consume(rest)..];
             }
         }
+    }
+
+    /// <summary>How many bytes are left of the preface, or of the frame that the server has begun to read.</summary>
+    private int BytesToNextFrame(in ReadOnlySequence<byte> received)
+    {
+        if (_arrivedBytes <= 0)
+        {
+            return -_arrivedBytes;
+        }
+
+        // Only complete headers are admitted, so the rest of this one is here.
+        if (_arrivedBytes < HeaderLength)
+        {
+            received.Slice(0, HeaderLength - _arrivedBytes).CopyTo(_frameStart.AsSpan(_arrivedBytes));
+        }
+
+        return HeaderLength + PayloadLength - _arrivedBytes;
     }
 
     private async ValueTask WaitForMemoryAsync()

@@ -20,7 +20,8 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
     /// <summary>The connection middleware that installs the meter.</summary>
     /// <param name="next">The server.</param>
     /// <param name="isHttp2">Whether a connection without TLS speaks HTTP/2.</param>
-    public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) =>
+    /// <param name="time">The node's clock.</param>
+    public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2, TimeProvider time) =>
         connection =>
         {
             var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
@@ -30,7 +31,12 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
             var speaksHttp2 = tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2;
             // HTTP/2 is charged for the unread bytes of each request, and HTTP/1.1 for long request lines and headers.
             MeteredInput metered = speaksHttp2
-                ? new MeteredFrames(transport.Input, unread: tracked.CountUnread())
+                ? new MeteredFrames(
+                    transport.Input,
+                    tracked.CountUnread(),
+                    connection.Features.Get<WindowRefund>()!,
+                    time
+                )
                 : new MeteredHeads(transport.Input, tracked);
             connection.Transport = new DuplexPipe(metered, transport.Output);
             return next(connection);
@@ -41,9 +47,17 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         await ReserveAsync();
-        var result = await input.ReadAsync(cancellationToken);
-        _buffer = result.Buffer;
-        return result;
+        while (true)
+        {
+            var result = await input.ReadAsync(cancellationToken);
+            _buffer = result.IsCompleted ? result.Buffer : Admit(result.Buffer);
+            if (!_buffer.IsEmpty || result.IsCanceled || result.IsCompleted)
+            {
+                return new ReadResult(_buffer, result.IsCanceled, result.IsCompleted);
+            }
+
+            input.AdvanceTo(result.Buffer.Start, result.Buffer.End);
+        }
     }
 
     /// <inheritdoc/>
@@ -73,6 +87,9 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
 
     /// <summary>Reserves memory for what the server has buffered so far, before it receives more.</summary>
     protected abstract ValueTask ReserveAsync();
+
+    /// <summary>Returns the first of the received bytes that the server may read now; none to wait for more.</summary>
+    protected virtual ReadOnlySequence<byte> Admit(in ReadOnlySequence<byte> received) => received;
 
     /// <summary>
     /// Records that the server has consumed some bytes, and left <paramref name="left"/> more for its next read.

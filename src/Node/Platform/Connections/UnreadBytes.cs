@@ -27,6 +27,15 @@ internal sealed class UnreadBytes(Reservation memory)
     /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
     public bool IsReserved => Volatile.Read(ref _total) <= UnchargedBytes + memory.Amount;
 
+    /// <summary>Whether a request's headers were counted, and it has not ended.</summary>
+    public bool IsOpen(int stream)
+    {
+        lock (_streams)
+        {
+            return _streams.ContainsKey(stream);
+        }
+    }
+
     /// <summary>Counts the memory of a request's headers, until the request ends. It may have ended already.</summary>
     /// <param name="stream">The request's stream.</param>
     /// <param name="bytes">Their size.</param>

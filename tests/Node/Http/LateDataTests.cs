@@ -1,0 +1,86 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftCluster.Tests.Node.Http;
+
+/// <summary>The body of a rejected HTTP/2 request may arrive at any time, and does not harm its connection.</summary>
+public sealed class LateDataTests
+{
+    private const byte Data = 0;
+    private const byte Headers = 1;
+    private const byte Reset = 3;
+    private const byte Settings = 4;
+    private const byte GoAway = 7;
+    private const byte WindowUpdate = 8;
+    private const byte EndOfStream = 1;
+    private const byte EndOfHeaders = 4;
+
+    // The header fields of a POST and a PUT, in HPACK.
+    private static readonly byte[] _schemeAndHost = [0x86, 0x01, 9, .. "127.0.0.1"u8];
+    private static readonly byte[] _toUnknownPath = [0x83, 0x04, 5, .. "/none"u8, .. _schemeAndHost];
+    private static readonly byte[] _put = [0x02, 3, .. "PUT"u8, 0x04, 8, .. "/v1/kv/a"u8, .. _schemeAndHost];
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Late_body_is_refunded_and_the_connection_serves_on()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, node.Self.Url.Port, Stop);
+        var wire = client.GetStream();
+        await wire.WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray(), Stop);
+        await SendAsync(wire, Settings, flags: 0, stream: 0, []);
+
+        // The first update opens the window beyond its default.
+        await ReadUntilAsync(wire, WindowUpdate, stream: 0);
+        await SendAsync(wire, Headers, EndOfHeaders, stream: 3, _toUnknownPath);
+        await ReadUntilAsync(wire, Reset, stream: 3);
+
+        TestClock.Current.Advance(TimeSpan.FromSeconds(2));
+
+        // The server reads 4 KiB at a time, so with these lengths its reads end inside payloads and headers.
+        var sent = 0;
+        for (var length = 4070; length < 4100; length++)
+        {
+            await SendAsync(wire, Data, flags: 0, stream: 3, new byte[length]);
+            sent += length;
+        }
+
+        var refunded = 0;
+        while (refunded < sent)
+        {
+            refunded += BinaryPrimitives.ReadInt32BigEndian(await ReadUntilAsync(wire, WindowUpdate, stream: 0));
+        }
+
+        Assert.Equal(sent, refunded);
+        await SendAsync(wire, Headers, EndOfHeaders, stream: 5, _put);
+        await SendAsync(wire, Data, EndOfStream, stream: 5, [.. "value"u8]);
+        await ReadUntilAsync(wire, Headers, stream: 5);
+        Assert.Equal("value", (await node.GetAsync("/v1/kv/a")).Text);
+    }
+
+    private static async Task SendAsync(Stream wire, byte kind, byte flags, byte stream, byte[] payload)
+    {
+        byte[] frame = [0, (byte)(payload.Length >> 8), (byte)payload.Length, kind, flags, 0, 0, 0, stream, .. payload];
+        await wire.WriteAsync(frame, Stop);
+    }
+
+    /// <returns>The payload of the next frame of that kind and stream.</returns>
+    private static async Task<byte[]> ReadUntilAsync(Stream wire, byte kind, byte stream)
+    {
+        var header = new byte[9];
+        while (true)
+        {
+            await wire.ReadExactlyAsync(header, Stop);
+            var payload = new byte[BinaryPrimitives.ReadInt32BigEndian(header) >>> 8];
+            await wire.ReadExactlyAsync(payload, Stop);
+            Assert.NotEqual(GoAway, header[3]);
+            if (header[3] == kind && header[8] == stream)
+            {
+                return payload;
+            }
+        }
+    }
+}
