@@ -22,7 +22,7 @@ internal sealed class WindowRefund(Action wakeSender)
         wakeSender();
     }
 
-    /// <summary>Writes a frame that returns all that is owed, if anything is. Call it only between two frames.</summary>
+    /// <summary>Writes a frame that returns what is owed, if anything. Call it only between two frames.</summary>
     public void WriteTo(IBufferWriter<byte> output)
     {
         var owedBytes = Interlocked.Exchange(ref _owedBytes, 0);
