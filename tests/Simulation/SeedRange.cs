@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.Tests.Simulation;
 
-/// <summary>The seeds that a simulation runs. Two environment variables can choose others than the usual ones.</summary>
+/// <summary>The seeds that a simulation runs. Two environment variables can choose other ones.</summary>
 internal static class SeedRange
 {
     public const string FirstVariable = "RAFT_SIMULATION_SEED";

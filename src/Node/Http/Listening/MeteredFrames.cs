@@ -96,10 +96,11 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
             return -_arrivedBytes;
         }
 
-        // Only complete headers are admitted, so the rest of this one is here.
+        // Only complete headers are admitted, so the rest of this one is here, unless the client has closed.
         if (_arrivedBytes < HeaderLength)
         {
-            received.Slice(0, HeaderLength - _arrivedBytes).CopyTo(_frameStart.AsSpan(_arrivedBytes));
+            var restOfHeader = received.Slice(0, Math.Min(received.Length, HeaderLength - _arrivedBytes));
+            restOfHeader.CopyTo(_frameStart.AsSpan(_arrivedBytes));
         }
 
         return HeaderLength + PayloadLength - _arrivedBytes;
