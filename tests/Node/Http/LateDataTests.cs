@@ -1,6 +1,10 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Time.Testing;
+using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -59,6 +63,17 @@ public sealed class LateDataTests
         await SendAsync(wire, Data, EndOfStream, stream: 5, [.. "value"u8]);
         await ReadUntilAsync(wire, Headers, stream: 5);
         Assert.Equal("value", (await node.GetAsync("/v1/kv/a")).Text);
+    }
+
+    [Fact]
+    public void One_read_inspects_only_the_frames_that_the_server_takes()
+    {
+        using var memory = new MemoryBudget("input", 1 << 20).Open();
+        var lateData = new LateData(new UnreadBytes(memory), new WindowRefund(() => { }), new FakeTimeProvider());
+        var emptyFrames = new byte[100_000 * Http2FrameHeader.Length];
+
+        // The last of them begins within the first 4 KiB.
+        Assert.Equal(456 * Http2FrameHeader.Length, lateData.Hide(new(emptyFrames), newestStream: 0));
     }
 
     private static async Task SendAsync(Stream wire, byte kind, byte flags, byte stream, byte[] payload)

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Text;
 using Microsoft.AspNetCore.Connections;
@@ -18,13 +17,8 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="input">What the client sends.</param>
 internal sealed class AuthorityReader(PipeReader input) : PipeReader
 {
-    // From HTTP/2 (RFC 9113): the length of a frame's header, the default limit of its payload, the type of a HEADERS
-    // frame, and two of its flags.
-    private const int HeaderLength = 9;
+    /// <summary>The default limit of HTTP/2 for a frame's payload.</summary>
     private const int MaxPayloadLength = 16 << 10;
-    private const byte HeadersType = 1;
-    private const byte PaddedFlag = 8;
-    private const byte PriorityFlag = 0x20;
 
     /// <summary>Frames that were inspected, and not yet consumed.</summary>
     private readonly ArrayBufferWriter<byte> _frames = new();
@@ -46,7 +40,8 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// <summary>Whether nothing needs inspecting any more, so that all bytes pass through unchanged.</summary>
     private bool _isPassThrough;
 
-    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+    /// <summary>Whether the client has closed. Reads that only drain the buffer report that too.</summary>
+    private bool _isCompleted;
 
     private bool IsBufferEmpty => _consumed == _frames.WrittenCount;
 
@@ -79,7 +74,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         if (!_isExamined)
         {
-            result = CurrentResult(isCanceled: false, isCompleted: false);
+            result = CurrentResult(isCanceled: false);
             return true;
         }
 
@@ -90,7 +85,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         BufferFrames(result);
         var hasNew = !_isExamined || result.IsCanceled || result.IsCompleted;
-        result = CurrentResult(result.IsCanceled, result.IsCompleted);
+        result = CurrentResult(result.IsCanceled);
         return hasNew;
     }
 
@@ -110,7 +105,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         _consumed += (int)_lastBuffer.Slice(_lastBuffer.Start, consumed).Length;
 
         // Start the buffer anew. The reader may leave an incomplete header each time, which moves to the front.
-        if (_frames.WrittenCount - _consumed < HeaderLength)
+        if (_frames.WrittenCount - _consumed < Http2FrameHeader.Length)
         {
             var rest = _frames.WrittenSpan[_consumed..].ToArray();
             _frames.ResetWrittenCount();
@@ -128,27 +123,26 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private async ValueTask<ReadResult> ReadFramesAsync(CancellationToken stop)
     {
         var isCanceled = false;
-        var isCompleted = false;
-        while (_isExamined && !isCanceled && !isCompleted)
+        while (_isExamined && !isCanceled && !_isCompleted)
         {
             var read = await input.ReadAsync(stop);
             BufferFrames(read);
             isCanceled = read.IsCanceled;
-            isCompleted = read.IsCompleted;
         }
 
-        return CurrentResult(isCanceled, isCompleted);
+        return CurrentResult(isCanceled);
     }
 
-    private ReadResult CurrentResult(bool isCanceled, bool isCompleted)
+    private ReadResult CurrentResult(bool isCanceled)
     {
         _lastBuffer = new ReadOnlySequence<byte>(_frames.WrittenMemory[_consumed..]);
-        return new ReadResult(_lastBuffer, isCanceled, isCompleted);
+        return new ReadResult(_lastBuffer, isCanceled, _isCompleted);
     }
 
     /// <summary>Moves the complete frames from the input to <see cref="_frames"/>.</summary>
     private void BufferFrames(in ReadResult read)
     {
+        _isCompleted = read.IsCompleted;
         var rest = read.Buffer;
         while (!_isPassThrough && TryBufferFrame(ref rest))
         {
@@ -181,25 +175,22 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             return TryBufferPreface(ref rest);
         }
 
-        if (rest.Length < HeaderLength)
+        if (rest.Length < Http2FrameHeader.Length)
         {
             return false;
         }
 
-        Span<byte> header = stackalloc byte[HeaderLength];
-        rest.Slice(0, HeaderLength).CopyTo(header);
-        // The first three bytes of a frame are the length of its payload, the fourth its type, and the fifth its flags.
-        var length = HeaderLength + (BinaryPrimitives.ReadInt32BigEndian(header) >>> 8);
+        var header = Http2FrameHeader.Read(rest);
 
         // The server rejects a longer frame by its header. Waiting for its end could take any amount of memory.
-        _isPassThrough = length > HeaderLength + MaxPayloadLength;
-        if (_isPassThrough || rest.Length < length)
+        _isPassThrough = header.PayloadLength > MaxPayloadLength;
+        if (_isPassThrough || rest.Length < header.FrameLength)
         {
             return false;
         }
 
-        var frame = rest.Slice(0, length);
-        if (header[3] == HeadersType)
+        var frame = rest.Slice(0, header.FrameLength);
+        if (header.Kind == Http2FrameKind.Headers)
         {
             BufferHeadersFrame(frame.ToArray());
         }
@@ -211,17 +202,17 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             }
         }
 
-        rest = rest.Slice(length);
+        rest = rest.Slice(frame.End);
         return true;
     }
 
     private bool TryBufferPreface(ref ReadOnlySequence<byte> rest)
     {
-        Span<byte> firstBytes = stackalloc byte[(int)Math.Min(rest.Length, Preface.Length)];
+        Span<byte> firstBytes = stackalloc byte[(int)Math.Min(rest.Length, Http2FrameHeader.Preface.Length)];
         rest.Slice(0, firstBytes.Length).CopyTo(firstBytes);
         // A client that does not start with the preface does not speak HTTP/2.
-        _isPassThrough = !Preface.StartsWith(firstBytes);
-        _hasPreface = firstBytes.Length == Preface.Length;
+        _isPassThrough = !Http2FrameHeader.Preface.StartsWith(firstBytes);
+        _hasPreface = firstBytes.Length == Http2FrameHeader.Preface.Length;
         if (_isPassThrough || !_hasPreface)
         {
             return false;
@@ -247,10 +238,10 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private static byte[]? WithoutScheme(byte[] frame)
     {
         // The header fields follow the length of the padding (1 byte) and the priority (5 bytes), if those are present.
-        var flags = frame[4];
-        var padLengthBytes = (flags & PaddedFlag) != 0 ? 1 : 0;
-        var priorityBytes = (flags & PriorityFlag) != 0 ? 5 : 0;
-        var begin = HeaderLength + padLengthBytes + priorityBytes;
+        var header = Http2FrameHeader.Read(frame);
+        var padLengthBytes = header.IsPadded ? 1 : 0;
+        var priorityBytes = header.HasPriority ? 5 : 0;
+        var begin = Http2FrameHeader.Length + padLengthBytes + priorityBytes;
         if (begin > frame.Length || AuthorityField.Find(frame.AsSpan(begin)) is not { } field)
         {
             return null;
@@ -271,10 +262,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             .. Encoding.ASCII.GetBytes(name),
             .. frame.AsSpan(begin + field.At.End.Value),
         ];
-        var length = changed.Length - HeaderLength;
-        changed[0] = (byte)(length >> 16);
-        changed[1] = (byte)(length >> 8);
-        changed[2] = (byte)length;
+        (header with { PayloadLength = changed.Length - Http2FrameHeader.Length }).WriteTo(changed);
         return changed;
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using RaftCluster.Node.Platform.Connections;
 
@@ -18,14 +17,11 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="time">The node's clock.</param>
 internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProvider time)
 {
-    // The header of a frame is payload length:u24, kind:u8, flags:u8, a reserved bit and stream id:u31.
-    private const int HeaderLength = 9;
-    private const int KindOffset = 3;
-    private const int StreamOffset = 5;
-    private const byte Data = 0;
-
-    /// <summary>A kind of frame that HTTP/2 does not define, and that the server must therefore ignore.</summary>
-    private const byte Undefined = 0xFF;
+    /// <summary>
+    /// How far one call looks. The server takes no more with one read, and all frames beyond that would be inspected
+    /// again for each read.
+    /// </summary>
+    private const int MaxScanLength = 4 << 10;
 
     /// <summary>Well below Kestrel's 5 seconds.</summary>
     private static readonly TimeSpan _markInterval = TimeSpan.FromSeconds(2);
@@ -39,7 +35,8 @@ internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProv
     /// <param name="frames">What the server is about to read. It begins with a frame.</param>
     /// <param name="newestStream">The newest stream that the server has read before.</param>
     /// <returns>
-    /// How many of the bytes the server may read: all but an incomplete header at the end, whose frame may be late too.
+    /// How many of the bytes the server may read: those of the inspected frames. That leaves out an incomplete header,
+    /// whose frame may be late too.
     /// </returns>
     public long Hide(ReadOnlySequence<byte> frames, int newestStream)
     {
@@ -49,23 +46,23 @@ internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProv
             _markedAt = time.GetTimestamp();
         }
 
-        var length = frames.Length;
-        Span<byte> header = stackalloc byte[HeaderLength];
-        while (frames.Length >= HeaderLength)
+        var inspected = 0L;
+        while (frames.Length >= Http2FrameHeader.Length && inspected < MaxScanLength)
         {
-            frames.Slice(0, HeaderLength).CopyTo(header);
-            var payloadLength = BinaryPrimitives.ReadInt32BigEndian(header) >>> 8;
-            var stream = BinaryPrimitives.ReadInt32BigEndian(header[StreamOffset..]) & int.MaxValue;
-            if (header[KindOffset] == Data && IsLate(stream))
+            var header = Http2FrameHeader.Read(frames);
+            if (header.Kind == Http2FrameKind.Data && IsLate(header.Stream))
             {
-                MemoryMarshal.AsMemory(frames.Slice(KindOffset).First).Span[0] = Undefined;
-                refund.Add(payloadLength);
+                var kind = MemoryMarshal.AsMemory(frames.Slice(Http2FrameHeader.KindOffset).First);
+                kind.Span[0] = (byte)Http2FrameKind.Undefined;
+                refund.Add(header.PayloadLength);
             }
 
-            frames = frames.Slice(Math.Min(frames.Length, HeaderLength + payloadLength));
+            var arrived = Math.Min(frames.Length, header.FrameLength);
+            frames = frames.Slice(arrived);
+            inspected += arrived;
         }
 
-        return length - frames.Length;
+        return inspected;
     }
 
     // Only odd streams are requests. Data on any other is an error, which the server reports.

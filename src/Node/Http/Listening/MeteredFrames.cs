@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.IO.Pipelines;
 using RaftCluster.Node.Platform.Connections;
 
@@ -17,36 +16,23 @@ namespace RaftCluster.Node.Http.Listening;
 internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, WindowRefund refund, TimeProvider time)
     : MeteredInput(input)
 {
-    // A connection starts with a fixed preface, and continues with frames (RFC 9113). The header of a frame is
-    // payload length:u24, kind:u8, flags:u8, a reserved bit and stream id:u31. Each request has its own stream.
-    private const int PrefaceLength = 24;
-    private const int HeaderLength = 9;
-
-    // The kinds of frames that carry a request.
-    private const byte Data = 0;
-    private const byte Headers = 1;
-    private const byte Continuation = 9;
-
-    // The flag of a padded frame. The first byte of its payload is the length of the padding.
-    private const byte Padded = 8;
-
     /// <summary>A compressed byte of a header becomes up to 1.6 characters of UTF-16: about 3 bytes.</summary>
     private const int MemoryPerHeaderByte = 3;
 
     /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
-    private readonly byte[] _frameStart = new byte[HeaderLength + 1];
+    private readonly byte[] _frameStart = new byte[Http2FrameHeader.Length + 1];
 
     private readonly LateData _lateData = new(unread, refund, time);
 
     /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
-    private int _arrivedBytes = -PrefaceLength;
+    private int _arrivedBytes = -Http2FrameHeader.Preface.Length;
 
     // Stream ids rise, so headers with a higher id than this one start a new request.
     private int _newestStream;
     private volatile bool _isEnding;
 
-    /// <summary>The first three bytes of the frame's header.</summary>
-    private int PayloadLength => BinaryPrimitives.ReadInt32BigEndian(_frameStart) >>> 8;
+    /// <summary>The header of the frame that is arriving, once all of it is in <see cref="_frameStart"/>.</summary>
+    private Http2FrameHeader Header => Http2FrameHeader.Read(_frameStart);
 
     /// <inheritdoc/>
     /// <remarks>The server does this only when the connection ends. So a wait for memory must end too.</remarks>
@@ -96,14 +82,13 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
             return -_arrivedBytes;
         }
 
-        // Only complete headers are admitted, so the rest of this one is here, unless the client has closed.
-        if (_arrivedBytes < HeaderLength)
+        // Only complete headers are admitted, so the rest of this one is here.
+        if (_arrivedBytes < Http2FrameHeader.Length)
         {
-            var restOfHeader = received.Slice(0, Math.Min(received.Length, HeaderLength - _arrivedBytes));
-            restOfHeader.CopyTo(_frameStart.AsSpan(_arrivedBytes));
+            received.Slice(0, Http2FrameHeader.Length - _arrivedBytes).CopyTo(_frameStart.AsSpan(_arrivedBytes));
         }
 
-        return HeaderLength + PayloadLength - _arrivedBytes;
+        return Header.FrameLength - _arrivedBytes;
     }
 
     private async ValueTask WaitForMemoryAsync()
@@ -123,18 +108,18 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
         var end = _arrivedBytes switch
         {
             < 0 => 0,
-            < HeaderLength => HeaderLength,
-            _ => HeaderLength + PayloadLength,
+            < Http2FrameHeader.Length => Http2FrameHeader.Length,
+            _ => Header.FrameLength,
         };
         var taken = Math.Min(bytes.Length, end - _arrivedBytes);
         // Keep the header and the payload's first byte, which CountFrame needs.
-        if (_arrivedBytes is >= 0 and <= HeaderLength)
+        if (_arrivedBytes is >= 0 and <= Http2FrameHeader.Length)
         {
             bytes[..Math.Min(taken, _frameStart.Length - _arrivedBytes)].CopyTo(_frameStart.AsSpan(_arrivedBytes));
         }
 
         _arrivedBytes += taken;
-        if (_arrivedBytes == HeaderLength + PayloadLength)
+        if (_arrivedBytes == Header.FrameLength)
         {
             // Only a complete frame counts: no request could read a part of one, and so free its memory.
             CountFrame();
@@ -146,18 +131,16 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
 
     private void CountFrame()
     {
-        var kind = _frameStart[3];
-        var flags = _frameStart[4];
-        var stream = BinaryPrimitives.ReadInt32BigEndian(_frameStart.AsSpan(5)) & int.MaxValue;
-        if (kind is Headers or Continuation)
+        var (payloadLength, kind, _, stream) = Header;
+        if (kind is Http2FrameKind.Headers or Http2FrameKind.Continuation)
         {
-            unread.AddHeaders(stream, MemoryPerHeaderByte * PayloadLength, isNew: stream > _newestStream);
+            unread.AddHeaders(stream, MemoryPerHeaderByte * payloadLength, isNew: stream > _newestStream);
             _newestStream = Math.Max(_newestStream, stream);
         }
-        else if (kind == Data)
+        else if (kind == Http2FrameKind.Data)
         {
-            var padding = (flags & Padded) != 0 ? 1 + _frameStart[HeaderLength] : 0;
-            unread.AddBody(stream, Math.Max(0, PayloadLength - padding));
+            var padding = Header.IsPadded ? 1 + _frameStart[Http2FrameHeader.Length] : 0;
+            unread.AddBody(stream, Math.Max(0, payloadLength - padding));
         }
     }
 }

@@ -12,8 +12,8 @@ internal sealed class WindowRefund(Action wakeSender)
 {
     private long _owedBytes;
 
-    /// <summary>The header of a WINDOW_UPDATE frame for the whole connection: length 4, kind 8, stream 0.</summary>
-    private static ReadOnlySpan<byte> UpdateHeader => [0, 0, 4, 8, 0, 0, 0, 0, 0];
+    private static Http2FrameHeader UpdateOfConnection =>
+        new(sizeof(int), Http2FrameKind.WindowUpdate, Flags: 0, Stream: 0);
 
     /// <summary>Records bytes to return. Thread-safe.</summary>
     public void Add(int bytes)
@@ -31,10 +31,11 @@ internal sealed class WindowRefund(Action wakeSender)
             return;
         }
 
+        Span<byte> frame = stackalloc byte[UpdateOfConnection.FrameLength];
+        UpdateOfConnection.WriteTo(frame);
+
         // Only a client that ignores flow control can be owed more than a frame holds.
-        Span<byte> increment = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32BigEndian(increment, int.CreateSaturating(owedBytes));
-        output.Write(UpdateHeader);
-        output.Write(increment);
+        BinaryPrimitives.WriteInt32BigEndian(frame[Http2FrameHeader.Length..], int.CreateSaturating(owedBytes));
+        output.Write(frame);
     }
 }

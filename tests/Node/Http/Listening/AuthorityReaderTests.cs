@@ -63,6 +63,24 @@ public sealed class AuthorityReaderTests
     }
 
     [Fact]
+    public async Task Reads_that_drain_the_buffer_report_that_the_client_has_closed()
+    {
+        var pipe = new Pipe();
+        byte[] sent = [.. _preface, .. _settings, .. _data[..4]];
+        await pipe.Writer.WriteAsync(sent, TestContext.Current.CancellationToken);
+        await pipe.Writer.CompleteAsync();
+        var reader = new AuthorityReader(pipe.Reader);
+
+        for (var consumed = 0; consumed < sent.Length; consumed++)
+        {
+            var read = await reader.ReadAsync(TestContext.Current.CancellationToken);
+            Assert.True(read.IsCompleted);
+            Assert.Equal(sent[consumed..], read.Buffer.ToArray());
+            reader.AdvanceTo(read.Buffer.GetPosition(1));
+        }
+    }
+
+    [Fact]
     public void An_address_is_read_from_its_code()
     {
         Assert.Equal(
