@@ -2,53 +2,66 @@ using System.Diagnostics;
 using System.Globalization;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Cli;
 
-/// <summary>The job of <c>raftctl lock</c>, with raftctl as a process of its own.</summary>
+/// <summary>The job of <c>raftctl lock</c>: its processes and its environment.</summary>
 public sealed class HeldJobTests
 {
+    /// <summary>Longer than a test may take, so that no lock expires.</summary>
+    private const int TtlMinutes = 60;
+
+    /// <summary>The job and its daemon print their process ids, and ignore SIGTERM.</summary>
+    private const string JobWithDaemon =
+        "trap '' TERM; setsid -f sh -c 'echo $$; exec sleep 600'; echo $$; exec sleep 600";
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Job_and_its_daemon_end_with_raftctl_or_with_the_lock(bool isKilled)
+    [Fact]
+    public async Task Job_and_its_daemon_end_with_raftctl()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /proc and setsid");
         await using var node = await TestNode.LeaderAsync();
-        const string job = "trap '' TERM; setsid -f sh -c 'echo $$; exec sleep 600'; echo $$; exec sleep 600";
-        using var raftctl = Start(
-            node,
-            "exec \"$@\"",
-            "lock",
-            "j",
-            "--ttl",
-            isKilled ? "1h" : "3s",
-            "--grace",
-            "100ms",
-            "--",
-            "sh",
-            "-c",
-            job
-        );
-        int[] ids = [await IdAsync(raftctl), await IdAsync(raftctl)];
+        using var raftctl = Start(node, "exec \"$@\"", JobWithDaemon);
+        Assert.NotEqual(await IdAsync(raftctl), await IdAsync(raftctl));
 
-        if (isKilled)
+        raftctl.Kill();
+
+        await AssertOutputEndsAsync(raftctl);
+    }
+
+    [Fact]
+    public async Task Job_and_its_daemon_end_with_the_lock()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /proc and setsid");
+        await using var node = await TestNode.LeaderAsync();
+        using var folder = new TemporaryFolder();
+
+        // raftctl notices the loss only at a renewal. It runs in this process, so that the test can move its clock.
+        var clock = new TestClock(TimeProvider.System);
+        using var ticking = clock.Run();
+        var prompt = new Prompt { Endpoints = node.Self.Url.ToString(), Clock = clock };
+
+        // The job would inherit the output of the tests, so it writes to a named pipe.
+        var pipe = Path.Combine(folder.Path, "output");
+        using var reader = StartShell("mkfifo \"$1\" && echo ready && exec cat \"$1\"", pipe);
+        try
         {
-            raftctl.Kill();
-        }
-        else
-        {
+            Assert.Equal("ready", await reader.StandardOutput.ReadLineAsync(Cancellation));
+            var running = prompt.RunAsync(LockCommandOf($"exec >'{pipe}'; {JobWithDaemon}"));
+            Assert.NotEqual(await IdAsync(reader), await IdAsync(reader));
+
             Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/locks/j?force=true")).Status);
-        }
+            clock.Advance(TimeSpan.FromMinutes(TtlMinutes) / 3);
 
-        // Both hold the output open for as long as they run.
-        Assert.Equal(
-            "",
-            await raftctl.StandardOutput.ReadToEndAsync(Cancellation).WaitAsync(TimeSpan.FromMinutes(2), Cancellation)
-        );
-        Assert.Equal(2, ids.Distinct().Count());
+            await AssertOutputEndsAsync(reader);
+            Assert.Equal(ExitCodes.LockLost, await running);
+        }
+        finally
+        {
+            reader.Kill();
+        }
     }
 
     [Fact]
@@ -57,41 +70,35 @@ public sealed class HeldJobTests
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /proc");
         await using var node = await TestNode.LeaderAsync();
 
-        using var raftctl = Start(
-            node,
-            "X=$(printf 'a\\377%%\\\\\\nb') exec \"$@\"",
-            "lock",
-            "j",
-            "--",
-            "sh",
-            "-c",
-            "printf %s \"$X\" | od -An -tx1"
-        );
+        using var raftctl = Start(node, "X=$(printf 'a\\377%%\\\\\\nb') exec \"$@\"", "printf %s \"$X\" | od -An -tx1");
 
         Assert.Equal("61 ff 25 5c 0a 62", (await raftctl.StandardOutput.ReadToEndAsync(Cancellation)).Trim());
         await raftctl.WaitForExitAsync(Cancellation);
         Assert.Equal(ExitCodes.Ok, raftctl.ExitCode);
     }
 
-    private static Process Start(TestNode node, string script, params string[] words) =>
+    private static string[] LockCommandOf(string job) =>
+        ["lock", "j", "--ttl", $"{TtlMinutes}m", "--grace", "100ms", "--", "sh", "-c", job];
+
+    /// <summary>Starts raftctl as a process of its own, from a script that gets its command line.</summary>
+    private static Process Start(TestNode node, string script, string job) =>
+        StartShell(
+            script,
+            [Path.ChangeExtension(UpRun.Program(), null), "-e", node.Self.Url.ToString(), .. LockCommandOf(job)]
+        );
+
+    private static Process StartShell(string script, params string[] words) =>
         Process.Start(
-            new ProcessStartInfo(
-                "/bin/sh",
-                [
-                    "-c",
-                    script,
-                    "sh",
-                    Path.ChangeExtension(UpRun.Program(), null),
-                    "-e",
-                    node.Self.Url.ToString(),
-                    .. words,
-                ]
-            )
-            {
-                RedirectStandardOutput = true,
-            }
+            new ProcessStartInfo("/bin/sh", ["-c", script, "sh", .. words]) { RedirectStandardOutput = true }
         )!;
 
-    private static async Task<int> IdAsync(Process raftctl) =>
-        int.Parse((await raftctl.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture);
+    /// <summary>The job and its daemon hold the output open for as long as they run.</summary>
+    private static async Task AssertOutputEndsAsync(Process process) =>
+        Assert.Equal(
+            "",
+            await process.StandardOutput.ReadToEndAsync(Cancellation).WaitAsync(TimeSpan.FromMinutes(2), Cancellation)
+        );
+
+    private static async Task<int> IdAsync(Process process) =>
+        int.Parse((await process.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture);
 }
