@@ -30,6 +30,7 @@ internal static class SimulationProcess
         CancellationToken cancellation
     )
     {
+        FailIfMutantIsUnknown();
         var assembly = typeof(SimulationProcess).Assembly;
         var start = new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, assembly.GetName().Name!))
         {
@@ -101,6 +102,25 @@ internal static class SimulationProcess
                 + "processor time"
         );
         return hasFailed ? 1 : 0;
+    }
+
+    /// <summary>The seeds would otherwise pass without any mutant, as if it had survived.</summary>
+    private static void FailIfMutantIsUnknown()
+    {
+        var name = Environment.GetEnvironmentVariable(MutantVariable);
+        if (string.IsNullOrEmpty(name))
+        {
+            return;
+        }
+
+#if CHAOS
+        if (!Mutant.All.Contains(name))
+        {
+            Assert.Fail($"{MutantVariable} names '{name}', but the mutants are: {string.Join(", ", Mutant.All)}");
+        }
+#else
+        Assert.Fail($"{MutantVariable} names '{name}', but only a build with '-c Chaos' has mutants");
+#endif
     }
 
     private static string CommandThatRepeats(string test, int seed)
