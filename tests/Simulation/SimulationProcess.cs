@@ -20,8 +20,18 @@ internal static class SimulationProcess
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
     private const string MutantVariable = "RAFTCLUSTER_MUTANT";
+    private const string RepeatLabel = "To repeat it:";
 
-    /// <summary>Starts the process, and waits for its end.</summary>
+    /// <summary>
+    /// How long the process may print nothing; a seed takes seconds. It is below the limit of a test, at which the test
+    /// runner discards the report.
+    /// </summary>
+    private static readonly TimeSpan _maxSilence = TimeSpan.FromMilliseconds(FactAttribute.Limit) / 2;
+
+    private static string ProgramPath =>
+        Path.Combine(AppContext.BaseDirectory, typeof(SimulationProcess).Assembly.GetName().Name!);
+
+    /// <summary>Starts the process, and waits for its end. Kills it if it hangs, or if the test is cancelled.</summary>
     /// <returns>Its exit code, and its output: a line for each seed, up to the report of a failure.</returns>
     public static async Task<(int Code, string Output)> RunAsync(
         string kind,
@@ -31,14 +41,14 @@ internal static class SimulationProcess
     )
     {
         FailIfMutantIsUnknown();
-        var assembly = typeof(SimulationProcess).Assembly;
-        var start = new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, assembly.GetName().Name!))
+        var start = new ProcessStartInfo(ProgramPath)
         {
+            RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             Environment =
             {
-                ["DOTNET_STARTUP_HOOKS"] = assembly.Location,
+                ["DOTNET_STARTUP_HOOKS"] = typeof(SimulationProcess).Assembly.Location,
                 ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "1",
                 ["DOTNET_ThreadPool_ForceMaxWorkerThreads"] = "1",
 
@@ -55,13 +65,36 @@ internal static class SimulationProcess
             },
         };
         using var process = Process.Start(start)!;
-        await using var ending = cancellation.Register(process.Kill);
-        var texts = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(cancellation),
-            process.StandardError.ReadToEndAsync(cancellation)
-        );
-        await process.WaitForExitAsync(cancellation);
-        return (process.ExitCode, string.Concat(texts));
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        await using var ending = stop.Token.Register(process.Kill);
+
+        // The reads end with the process. Cancelling them would lose what it has printed.
+        var errors = process.StandardError.ReadToEndAsync(CancellationToken.None);
+        List<string> lines = [];
+        stop.CancelAfter(_maxSilence);
+        while (await process.StandardOutput.ReadLineAsync(CancellationToken.None) is { } line)
+        {
+            lines.Add(line);
+            stop.CancelAfter(_maxSilence);
+        }
+
+        lines.Add(await errors);
+        await process.WaitForExitAsync(CancellationToken.None);
+        var hasReportedFailure = lines.Exists(text => text.StartsWith(RepeatLabel, StringComparison.Ordinal));
+        if (process.ExitCode != 0 && !hasReportedFailure)
+        {
+            // The seeds run in order, and each prints its trace when it ends.
+            var finished = lines.Count(text => text.Contains(": trace ", StringComparison.Ordinal));
+            var seed = first + Math.Min(finished, runs - 1);
+            lines.Add(
+                stop.IsCancellationRequested
+                    ? $"seed {seed} did not end, so its process was killed"
+                    : $"seed {seed} was running when its process died with exit code {process.ExitCode}"
+            );
+            lines.Add($"{RepeatLabel} {CommandThatRepeats(SimulationOf(kind).Test, seed)}");
+        }
+
+        return (process.ExitCode, string.Join('\n', lines));
     }
 
     /// <summary>The work of that process.</summary>
@@ -70,6 +103,7 @@ internal static class SimulationProcess
     {
         ThreadPool.GetMaxThreads(out var threads, out _);
         Assert.Equal(1, threads);
+        new Thread(ExitWithParent) { IsBackground = true }.Start();
 #if CHAOS
         Mutant.Begin(Environment.GetEnvironmentVariable(MutantVariable), static () => ProcessTime.Current);
 #endif
@@ -93,7 +127,7 @@ internal static class SimulationProcess
                 hasFailed = true;
                 world.Notes.ForEach(Console.WriteLine);
                 Console.WriteLine($"seed {seed} fails {violation}");
-                Console.WriteLine($"To repeat it: {CommandThatRepeats(test, seed)}");
+                Console.WriteLine($"{RepeatLabel} {CommandThatRepeats(test, seed)}");
             }
         }
 
@@ -102,6 +136,14 @@ internal static class SimulationProcess
                 + "processor time"
         );
         return hasFailed ? 1 : 0;
+    }
+
+    /// <summary>The tests' process holds the input open, and writes nothing. So the input ends when it dies.</summary>
+    private static void ExitWithParent()
+    {
+        using var input = Console.OpenStandardInput();
+        _ = input.ReadByte();
+        Environment.Exit(1);
     }
 
     /// <summary>The seeds would otherwise pass without any mutant, as if it had survived.</summary>
@@ -127,7 +169,7 @@ internal static class SimulationProcess
     {
         var mutant = Environment.GetEnvironmentVariable(MutantVariable) is { } name ? $"{MutantVariable}={name} " : "";
         return $"{mutant}{SeedRange.FirstVariable}={seed} {SeedRange.CountVariable}=1 "
-            + $"'{Environment.ProcessPath}' -method '*.{test}'";
+            + $"'{ProgramPath}' -method '*.{test}'";
     }
 
     /// <summary>A node exits as soon as an invariant breaks, so no handler of the product may hide that here.</summary>
