@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
@@ -25,10 +24,7 @@ internal static class OriginLimit
         // A row without a record starts with the vector of the table's forgotten tombstones.
         var record = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key));
         var seen = record is null ? table.Forgotten(rows) : SharedRecord.Read(record.Value).Versions.Seen;
-
-        // Write numbers start at 1, so a vector that has an origin at all covers its write 1.
-        var hasThisOrigin = seen.Has(Stamp.At(1, shared.OriginIn(table)));
-        if (hasThisOrigin || seen.Origins.Length < MaxOrigins)
+        if (seen.HasOrigin(shared.OriginIn(table)) || seen.Origins.Length < MaxOrigins)
         {
             return null;
         }

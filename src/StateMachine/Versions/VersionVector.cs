@@ -44,6 +44,9 @@ public sealed class VersionVector : IEquatable<VersionVector>
     /// <summary>Whether a write was seen.</summary>
     public bool Has(in Stamp stamp) => stamp.Number <= NumberOf(stamp.Origin);
 
+    /// <summary>Whether any write of an origin was seen.</summary>
+    public bool HasOrigin(ulong origin) => NumberOf(origin) > 0;
+
     /// <summary>Whether it covers everything that <paramref name="other"/> does.</summary>
     public bool Covers(VersionVector other)
     {

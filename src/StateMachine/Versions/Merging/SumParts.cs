@@ -118,7 +118,7 @@ public static class SumParts
     {
         var parts = sum.Parts;
         // This skips the base, the scale and earlier cancellations, whose keys are not origins.
-        var partsOfWriters = sum.Parts.Where(part => HasOrigin(writers, part.Key));
+        var partsOfWriters = sum.Parts.Where(part => writers.HasOrigin(part.Key));
         foreach (var (origin, (version, amount)) in partsOfWriters)
         {
             // A cancellation has the version of the part that it cancels. So if one writer cancels B's 3, and another
@@ -143,9 +143,6 @@ public static class SumParts
         part.Number != existing.Number
             ? part.Number > existing.Number
             : string.CompareOrdinal(part.Part, existing.Part) > 0;
-
-    // Write numbers start at 1, so a version vector that knows an origin at all covers its write 1.
-    private static bool HasOrigin(VersionVector writers, ulong origin) => writers.Has(Stamp.At(1, origin));
 
     // The version of a base or a scale: the write's time, with some bits of its origin to break ties.
     private static long VersionOf(in Stamp stamp) =>

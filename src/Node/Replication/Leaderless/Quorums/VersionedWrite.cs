@@ -37,9 +37,6 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     private const long MaxDelayMicroseconds = 100_000;
 
-    /// <summary>The lowest time that a stamp can have.</summary>
-    private const long EarliestTime = 1;
-
     /// <summary>
     /// The versions that the client has read and wants to replace, from its context token; null without a context.
     /// </summary>
@@ -208,17 +205,8 @@ internal readonly record struct VersionedWrite(
     }
 
     /// <summary>Whether the row's version vector is full, and does not have <paramref name="origin"/> yet.</summary>
-    private static bool HasNoSpaceFor(ulong origin, RowVersions row, int maxOrigins)
-    {
-        if (row.Seen.Origins.Length < maxOrigins)
-        {
-            return false;
-        }
-
-        // A vector that has any write of an origin also covers the earliest one that is possible.
-        var isKnownOrigin = row.Seen.Has(Stamp.At(EarliestTime, origin));
-        return !isKnownOrigin;
-    }
+    private static bool HasNoSpaceFor(ulong origin, RowVersions row, int maxOrigins) =>
+        row.Seen.Origins.Length >= maxOrigins && !row.Seen.HasOrigin(origin);
 
     /// <summary>Builds the version that a put or a delete adds.</summary>
     private RowVersion BuildVersion(RowVersions row, in Stamp stamp)
