@@ -55,7 +55,7 @@ internal readonly partial struct RowMerge
     {
         // A restored site writes under a new origin, which no forgotten tombstone has seen.
         var mayBeFromRestoredSite =
-            shared.UsesRulesV3 && remote.Versions.Any(version => !HasOrigin(forgotten, version.Stamp.Origin));
+            shared.UsesRulesV3 && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
         if (!mayBeFromRestoredSite)
         {
             // Keep the record exactly as it was received, so that it need not be sent back to its sender.
@@ -64,9 +64,6 @@ internal readonly partial struct RowMerge
 
         return RowVersions.Of(remote.Seen.With(forgotten), remote.Versions);
     }
-
-    private static bool HasOrigin(VersionVector vector, ulong origin) =>
-        vector.Origins.Any(entry => entry.Origin == origin);
 
     /// <summary>Removes the versions that were deleted before. They stay readable as lost versions.</summary>
     private RowVersions RemoveDeletedVersions(RowVersions remote, VersionVector forgotten)

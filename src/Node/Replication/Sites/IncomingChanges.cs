@@ -132,10 +132,8 @@ internal static partial class IncomingChanges
         return row.Merged is null || table.Definition.Conflicts == ConflictRule.Merge;
     }
 
-    /// <summary>
-    /// Whether a vector has the placeholder origin of a resolution. Times start at 1, so any write of it covers time 1.
-    /// </summary>
-    private static bool HasUnstampedWrite(VersionVector seen) => seen.Has(Stamp.At(1, SharedRecord.Unstamped));
+    /// <summary>Whether a vector has the placeholder origin of a resolution.</summary>
+    private static bool HasUnstampedWrite(VersionVector seen) => seen.HasOrigin(SharedRecord.Unstamped);
 
     private static void ThrowIfTooFarAhead(string table, SharedRecord record, long now, IRowReader rows)
     {
