@@ -72,7 +72,8 @@ internal sealed partial class Dispatcher(HttpServices api)
         call.IsOverBudget = overloaded is not null;
 
         // These checks come first, for every path and protocol.
-        if ((api.Browsers?.Reject(call.Request) ?? CheckLength(call.Target) ?? overloaded) is { } rejection)
+        var invalid = api.Browsers?.Reject(call.Request) ?? CheckLength(call.Target) ?? CheckCharacters(call.Target);
+        if ((invalid ?? overloaded) is { } rejection)
         {
             return call.RejectAsync(rejection);
         }
@@ -94,6 +95,25 @@ internal sealed partial class Dispatcher(HttpServices api)
             {
                 Status = StatusCodes.Status414UriTooLong,
             };
+
+    /// <summary>
+    /// Rejects the invalid targets that Kestrel accepts only in HTTP/1.1. Forwarded in HTTP/2, they would end or stall
+    /// the connection to the leader, which all callers share.
+    /// </summary>
+    private static Problem? CheckCharacters(in RequestTarget target)
+    {
+        if (
+            target.Path.Contains('\r', StringComparison.Ordinal)
+            || target.Query.Contains('\r', StringComparison.Ordinal)
+        )
+        {
+            return Problem.Malformed("address", "the address has a carriage return; remove it, or write it as %0D");
+        }
+
+        return target.Path.Contains("%00", StringComparison.Ordinal)
+            ? Problem.Malformed("address", "the path has a NUL, which no URL can carry")
+            : null;
+    }
 
     private async Task AwaitAsync(Call call, ValueTask response, Activity? span, long started)
     {

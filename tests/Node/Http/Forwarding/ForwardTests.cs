@@ -32,6 +32,24 @@ public sealed class ForwardTests
         }
     }
 
+    [Theory]
+    [InlineData("/v1/kv/a\rb", "400")]
+    [InlineData("/v1/kv/a?ttl=1h&\r", "400")]
+    [InlineData("/v1/kv/a%00b", "400")]
+    [InlineData("http://127.0.0.1/v1/kv/a%00b", "400")]
+    [InlineData("http://127.0.0.1/v1/kv/a%0Db%2500", "201")]
+    [InlineData("/v1/kv/a\tb\u0001\u007F", "201")]
+    public async Task Follower_forwards_only_targets_that_are_valid_in_HTTP_2(string target, string status)
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        var request = $"PUT {target} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\nx";
+
+        Assert.Equal($"HTTP/1.1 {status}", await TestNode.SendRawAsync(follower, request));
+        Assert.Equal(status == "201" ? 1 : 0, leader.Consensus.Proposed);
+    }
+
     [Fact]
     public async Task Values_of_any_length_conditions_and_types_go_along()
     {
