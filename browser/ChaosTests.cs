@@ -38,7 +38,6 @@ public sealed class ChaosTests
         {
             var nodes = await Eventually.HasAsync(
                 "the run has named its nodes",
-                _bound,
                 () => TargetsAsync(Path.Combine(folder.FullName, "run", "prometheus-targets.json"))
             );
             await using var prometheus = await PrometheusServer.StartAsync(nodes);
@@ -50,7 +49,7 @@ public sealed class ChaosTests
                 }
             );
             // Whoever is paused, one of two is not; the page asks all members through its own node.
-            var down = await Eventually.HasAsync("one node does not respond", _bound, () => DownAsync(prometheus));
+            var down = await Eventually.HasAsync("one node does not respond", () => DownAsync(prometheus));
             var watched = nodes.First(node => node != down);
             await stage.Page.GotoAsync($"http://{watched}/ui#/overview");
 
@@ -83,7 +82,6 @@ public sealed class ChaosTests
                 .ToHaveCountAsync(0, new() { Timeout = (float)_bound.TotalMilliseconds });
             await Eventually.HoldsAsync(
                 "the alert is over",
-                _bound,
                 async () => !(await prometheus.FiringAsync()).Contains("RaftClusterNodeDown")
             );
             Assert.Equal(3, await ValueAsync(prometheus, "Who answers"));
@@ -120,11 +118,7 @@ public sealed class ChaosTests
         Dashboards.Queries().First(query => query.Dashboard == "raftcluster-chaos" && query.Panel == panel).In("15s");
 
     private static async Task<IReadOnlyList<Sample>> AskAsync(PrometheusServer prometheus, string panel) =>
-        await Eventually.HasAsync(
-            $"the panel {panel} has an answer",
-            _bound,
-            () => prometheus.QueryAsync(QueryOf(panel))
-        );
+        await Eventually.HasAsync($"the panel {panel} has an answer", () => prometheus.QueryAsync(QueryOf(panel)));
 
     /// <summary>What a panel shows: its one line, or how many of its lines are up.</summary>
     private static async Task<double> ValueAsync(PrometheusServer prometheus, string panel) =>

@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+
 namespace RaftCluster.Tests.Architecture;
 
 /// <summary>What no reviewer should have to say twice.</summary>
@@ -44,4 +46,34 @@ public sealed class LintTests
     [Fact]
     public void Code_does_not_sleep_where_a_condition_can_be_awaited() =>
         Assert.Empty(Repository.Sources().Where(source => source.Names("Thread.Sleep")).Select(source => source.Path));
+
+    [Fact]
+    public void Tests_pause_only_to_pace_load_or_to_watch_a_process()
+    {
+        string[] pausing =
+        [
+            // These pace their load.
+            "tests/Consensus/Elections/Load.cs",
+            "tests/Consensus/Membership/RandomMembershipTests.cs",
+            "tests/EndToEnd/Cluster/TestCluster.cs",
+            "tests/EndToEnd/EtcdImportTests.cs",
+            "tests/EndToEnd/Security/SecureClusterTests.cs",
+            "tests/EndToEnd/Writing/Writers.cs",
+            "tests/Node/Replication/Leaderless/PlacedMoveTests.cs",
+            // These watch other processes.
+            "tests/EndToEnd/Cluster/Eventually.cs",
+            "tests/EndToEnd/Kubernetes/ControlPlane.cs",
+            "tests/EndToEnd/Monitoring/AlertTests.cs",
+            "tests/EndToEnd/RollingRestartTests.cs",
+        ];
+
+        // A delay in a simulation is part of its model, and an endless one waits for its token.
+        var found =
+            from source in Repository.Sources("tests")
+            where !source.Path.Contains("/Simulation/", StringComparison.Ordinal)
+            where Regex.IsMatch(source.Code, @"Task\.Delay\((?!Timeout\.Infinite)")
+            select source.Path;
+
+        Assert.Equal(pausing.Order(StringComparer.Ordinal), found.Order(StringComparer.Ordinal));
+    }
 }

@@ -40,7 +40,6 @@ public sealed class SubscriptionCommandTests
         Assert.Equal("a:b", push.Headers["X-Key"]);
         await Eventually.HoldsAsync(
             "a dead letter",
-            TimeSpan.FromMinutes(1),
             async () => (await SayAsync(node, "show", "paid")).Contains(" 1 dead", StringComparison.Ordinal)
         );
         var letter = await SayAsync(node, "dead", "paid");

@@ -241,7 +241,6 @@ public sealed class SubscriptionTests : IAsyncLifetime
     private Task AwaitAsync(Func<SubscriptionStatus, bool> isSo) =>
         Eventually.HoldsAsync(
             "the subscription's status",
-            TimeSpan.FromMinutes(1),
             async () => await Jobs.GetAsync(Cancellation) is { } status && isSo(status)
         );
 

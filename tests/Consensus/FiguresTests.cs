@@ -29,7 +29,6 @@ public sealed class FiguresTests
         await PutAsync(leader, 5);
         await Eventually.HoldsAsync(
             "all are there",
-            TimeSpan.FromSeconds(20),
             () => Task.FromResult(leader.Figures.Lags.All(lag => lag is { Entries: 0, Bytes: 0, Age.Ticks: 0 }))
         );
         Assert.Equal((3, 2), (leader.Figures.VotersInContact, leader.Figures.Lags.Count));
@@ -42,11 +41,7 @@ public sealed class FiguresTests
         Assert.True(lag.Bytes > 3 * 20, $"{lag}");
         Assert.InRange(lag.Age, TimeSpan.FromMilliseconds(1), TimeSpan.FromMinutes(1));
         Assert.All(leader.Figures.Lags.Where(lag => lag.Member != other), lag => Assert.Equal(0, lag.Entries));
-        await Eventually.HoldsAsync(
-            "it is missed",
-            TimeSpan.FromSeconds(20),
-            () => Task.FromResult(leader.Figures.VotersInContact == 2)
-        );
+        await Eventually.HoldsAsync("it is missed", () => Task.FromResult(leader.Figures.VotersInContact == 2));
         Assert.Equal(8, _measures[me].Proposals[(int)ProposalEnd.Done].Count);
         Assert.True(leader.Figures.LogBytes > 8 * 20);
         Assert.Equal(leader.Status.LastIndex, leader.Figures.SyncedIndex);
@@ -62,22 +57,16 @@ public sealed class FiguresTests
         Assert.InRange(_measures[first.Status.Self.Id].Elections.Count, 1, 100);
         await Eventually.HoldsAsync(
             "the entry's times are told",
-            TimeSpan.FromSeconds(20),
             () => Task.FromResult(_took is { Commits: >= 1 and <= 100, Applies: >= 1 and <= 1000 })
         );
         await Eventually.HoldsAsync(
             "the others compared their rows with the leader's",
-            TimeSpan.FromSeconds(20),
             () =>
                 Task.FromResult(
                     _measures.All(node => node.Key == first.Status.Self.Id || node.Value.StatesCompared.Count > 0)
                 )
         );
-        await Eventually.HoldsAsync(
-            "both peers answered",
-            TimeSpan.FromSeconds(20),
-            () => Task.FromResult(_took.RoundTrips > 4)
-        );
+        await Eventually.HoldsAsync("both peers answered", () => Task.FromResult(_took.RoundTrips > 4));
 
         await cluster.StopAsync(first.Status.Self.Id);
         var second = await cluster.LeaderAsync(Cancellation);
@@ -104,11 +93,11 @@ public sealed class FiguresTests
             await PutAsync(leader, 10);
         }
 
-        await Eventually.HoldsAsync(
-            "all have applied that entry",
-            TimeSpan.FromSeconds(20),
-            () => Task.FromResult(cluster.Nodes.All(node => node.Figures.StateCheckIndex > 0))
-        );
+        foreach (var node in cluster.Nodes)
+        {
+            await node.WaitForAppliedAsync(ConsensusFigures.StateCheckEvery, Cancellation);
+        }
+
         var told = cluster.Nodes.Select(node => (node.Figures.StateCheckIndex, node.Figures.StateCheckHash)).Distinct();
         var (index, hash) = Assert.Single(told);
         Assert.Equal(ConsensusFigures.StateCheckEvery, index);

@@ -69,13 +69,15 @@ public sealed class PeerHostTests : IDisposable
         // Nor does it wait for one that does not answer.
         _time.Advance(PeerHost.CacheTime);
         var silent = new TaskCompletionSource<IPAddress[]>();
-        _answer = () => silent.Task;
+        var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _answer = () =>
+        {
+            asked.TrySetResult();
+            return silent.Task;
+        };
         var connecting = ConnectAsync(host);
-        await EndToEnd.Cluster.Eventually.HoldsAsync(
-            "it asks",
-            TimeSpan.FromSeconds(30),
-            () => Task.FromResult(_asked == 5)
-        );
+        await asked.Task.WaitAsync(Cancellation);
+        Assert.Equal(5, _asked);
         while (!connecting.IsCompleted)
         {
             _time.Advance(PeerHost.LookupTimeout);

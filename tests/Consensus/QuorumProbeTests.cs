@@ -1,6 +1,7 @@
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -92,17 +93,18 @@ public sealed class QuorumProbeTests
     /// <summary>Probes until some voter is asked: none is while they are busy or not known to be near.</summary>
     private async Task<(bool IsProven, List<string> Asked)> ProbeAsync(ScriptedCluster cluster)
     {
-        while (true)
-        {
-            var asked = _asked.Value = [];
-            var isProven = await cluster.Core.Probe.TryConfirmLeadershipAsync(cluster.Progress.Committed);
-            if (asked.Count > 0)
+        var isProven = false;
+        List<string> asked = [];
+        await Eventually.HoldsAsync(
+            "a probe asks some voter",
+            async () =>
             {
-                return (isProven, asked);
+                _asked.Value = asked = [];
+                isProven = await cluster.Core.Probe.TryConfirmLeadershipAsync(cluster.Progress.Committed);
+                Assert.False(isProven && asked.Count == 0, "a probe that asks nobody proves nothing");
+                return asked.Count > 0;
             }
-
-            Assert.False(isProven);
-            await Task.Delay(5, Cancellation);
-        }
+        );
+        return (isProven, asked);
     }
 }

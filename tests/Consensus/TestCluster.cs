@@ -13,6 +13,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -75,27 +76,23 @@ internal sealed class TestCluster : IAsyncDisposable
     /// Waits until all nodes count. A new one gives no vote before it has caught up: what a test takes away then must
     /// not be what the others need.
     /// </summary>
-    public async Task CountAsync()
-    {
-        while (Nodes.Any(node => node.Status is { IsNew: true, Failover: FailoverMode.Automatic }))
-        {
-            await Task.Delay(5, TestContext.Current.CancellationToken);
-        }
-    }
+    public Task CountAsync() =>
+        Eventually.HoldsAsync(
+            "all nodes count",
+            () => !Nodes.Any(node => node.Status is { IsNew: true, Failover: FailoverMode.Automatic })
+        );
 
     /// <summary>
-    /// Gives a cluster with manual failover its first leader. An election needs only a majority, so this also waits
-    /// until all nodes count.
+    /// Gives a cluster without elections by timeout its first leader. An election needs only a majority, so this also
+    /// waits until all nodes count.
     /// </summary>
     public async Task ElectFirstAsync(string id, CancellationToken cancellation)
     {
         Assert.IsType<LeadershipResult.Done>(await this[id].FailOverAsync(cancellation));
-        while (
-            Nodes.Any(node => node.Status.IsNew) || this[id].Status.Members.Any(member => member.MatchIndex is not > 0)
-        )
-        {
-            await Task.Delay(5, cancellation);
-        }
+        await Eventually.HoldsAsync(
+            "all nodes count, and have the leader's first entry",
+            () => Nodes.All(node => !node.Status.IsNew) && this[id].Status.Members.All(member => member.MatchIndex > 0)
+        );
     }
 
     /// <param name="id">Which node.</param>
@@ -190,28 +187,29 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Makes a change by whoever leads, as a client would that asks again while it may.</summary>
-    public async Task<ConfigurationAt> ChangeAsync(MemberChange change, CancellationToken cancellation)
-    {
-        while (true)
-        {
-            var leader = await LeaderAsync(cancellation);
-            switch (await leader.ChangeMembersAsync(change, cancellation))
+    public Task<ConfigurationAt> ChangeAsync(MemberChange change, CancellationToken cancellation) =>
+        Eventually.HasAsync<ConfigurationAt>(
+            $"the change is made: {change}",
+            async () =>
             {
-                case MembershipResponse.Done done:
-                    return done.Now;
-                case MembershipResponse.Rejected
+                var leader = await LeaderAsync(cancellation);
+                switch (await leader.ChangeMembersAsync(change, cancellation))
                 {
-                    Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind)
-                } refused:
-                    throw new InvalidOperationException($"{change}: {refused}");
-                case MembershipResponse.Unknown unknown:
-                    throw new InvalidOperationException($"{change}: {unknown}");
-            }
+                    case MembershipResponse.Done done:
+                        return done.Now;
+                    case MembershipResponse.Rejected
+                    {
+                        Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind)
+                    } refused:
+                        throw new InvalidOperationException($"{change}: {refused}");
+                    case MembershipResponse.Unknown unknown:
+                        throw new InvalidOperationException($"{change}: {unknown}");
+                }
 
-            // In progress, behind, or no leader: all of that passes.
-            await Task.Delay(10, cancellation);
-        }
-    }
+                // In progress, behind, or no leader: all of that passes.
+                return null;
+            }
+        );
 
     /// <summary>
     /// Completes when the node that was started last ended itself, also when it did so before it ran.
@@ -225,27 +223,28 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task<(int Code, string Why)> Stopped(string id) => _running[id].Stopped;
 
     /// <summary>A node that leads and that a majority has heard of, whichever it is.</summary>
-    public async Task<ConsensusNode> LeaderAsync(CancellationToken cancellation)
-    {
-        while (true)
-        {
-            foreach (var node in Nodes.ToArray())
+    public Task<ConsensusNode> LeaderAsync(CancellationToken cancellation) =>
+        Eventually.HasAsync<ConsensusNode>(
+            "a node leads",
+            async () =>
             {
-                var seen = await node.WaitForLeaderAsync(cancellation);
-                if (
-                    _running.TryGetValue(seen.Id, out var leader)
-                    && (await leader.Consensus.WaitForLeaderAsync(cancellation)).Id == seen.Id
-                    && leader.Consensus.Status.Role == Role.Leader
-                )
+                foreach (var node in Nodes.ToArray())
                 {
-                    return leader.Consensus;
+                    var seen = await node.WaitForLeaderAsync(cancellation);
+                    if (
+                        _running.TryGetValue(seen.Id, out var leader)
+                        && (await leader.Consensus.WaitForLeaderAsync(cancellation)).Id == seen.Id
+                        && leader.Consensus.Status.Role == Role.Leader
+                    )
+                    {
+                        return leader.Consensus;
+                    }
                 }
-            }
 
-            // The leader they remember is gone: they notice after the election timeout.
-            await Task.Delay(10, cancellation);
-        }
-    }
+                // The leader they remember is gone: they notice after the election timeout.
+                return null;
+            }
+        );
 
     /// <summary>A node other than one that leads, whatever that one believes of itself.</summary>
     public async Task<ConsensusNode> OtherLeaderAsync(string than, CancellationToken cancellation)

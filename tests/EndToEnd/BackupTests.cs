@@ -7,8 +7,6 @@ namespace RaftCluster.Tests.EndToEnd;
 /// <summary>Backups of a cluster that is written to, and the clusters that are made of them.</summary>
 public sealed class BackupTests : ClusterTests
 {
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(60);
-
     // Small enough that a backup of some megabytes takes a while.
     private protected override string[] Options => ["--snapshot-rate", "3MiB"];
 
@@ -122,7 +120,7 @@ public sealed class BackupTests : ClusterTests
     public async Task Without_a_leader_a_node_is_backed_up_only_as_it_is()
     {
         Assert.Equal(201, (await Cluster.Nodes[0].Client.PutAsync("a", "1")).Status);
-        await Cluster.SameStateAsync(1, Bound);
+        await Cluster.SameStateAsync(1);
         await Cluster.Nodes[1].KillAsync();
         await Cluster.Nodes[2].KillAsync();
         var file = Path.Combine(Folder, "alone.raftbackup");
@@ -182,7 +180,6 @@ public sealed class BackupTests : ClusterTests
     private static Task CaughtUpAsync(NodeProcess node, long revision) =>
         Eventually.HoldsAsync(
             $"{node.Id} at revision {revision}",
-            Bound,
             async () => await node.ViewAsync() is { } view && view.Revision >= revision
         );
 
@@ -195,13 +192,12 @@ public sealed class BackupTests : ClusterTests
             Assert.Equal(201, (await Cluster.Nodes[0].Client.PutAsync($"row/{row}", value)).Status);
         }
 
-        await Cluster.SameStateAsync(megabytes, Bound);
+        await Cluster.SameStateAsync(megabytes);
     }
 
     private static Task PartIsThereAsync(string file) =>
         Eventually.HoldsAsync(
             "some of the backup has come",
-            Bound,
             () => Task.FromResult(new FileInfo(file + ".part") is { Exists: true, Length: > 100_000 })
         );
 }

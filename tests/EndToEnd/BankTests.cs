@@ -15,7 +15,6 @@ public sealed class BankTests : ClusterTests
     private const int Kills = 4;
     private const int DoneARound = 60;
     private const int CountsARound = 3;
-    private static readonly TimeSpan ProgressBound = TimeSpan.FromSeconds(90);
 
     private readonly Random _random = new(5);
 
@@ -50,12 +49,12 @@ public sealed class BankTests : ClusterTests
             $"{string.Join(", ", tellers.Settled.GroupBy(settled => settled.Fate).Select(fate => $"{fate.Count()} {fate.Key}"))}; counted: {auditors}"
         );
 
-        var revision = await Cluster.SameStateAsync(opened, ProgressBound);
+        var revision = await Cluster.SameStateAsync(opened);
         var balances = await ReplayAsync(Cluster.Nodes[0], opened, revision);
         var happened = await TransfersAsync(revision);
         AssertKept(tellers.Settled, happened, balances);
         await AssertRepeatedAsync(tellers.Settled);
-        Assert.Equal(revision, await Cluster.SameStateAsync(revision, ProgressBound));
+        Assert.Equal(revision, await Cluster.SameStateAsync(revision));
     }
 
     /// <summary>Makes the table, and all accounts in one transaction.</summary>
@@ -83,7 +82,6 @@ public sealed class BankTests : ClusterTests
         var (done, counts) = (tellers.Done + DoneARound, auditors.Rounds + CountsARound);
         return Eventually.HoldsAsync(
             $"{DoneARound} more transfers, and {CountsARound} more counts in every way",
-            ProgressBound,
             async () =>
             {
                 await tellers.CheckAsync();

@@ -13,8 +13,6 @@ public sealed class CatchUpTests : ClusterTests
     /// <summary>Their puts go to the node many at a time, and each is a transaction of its own.</summary>
     private const int Callers = 2_000;
 
-    private static readonly TimeSpan CatchUpBound = TimeSpan.FromSeconds(120);
-
     [Fact]
     public async Task A_follower_that_missed_200_000_rows_catches_up()
     {
@@ -51,7 +49,7 @@ public sealed class CatchUpTests : ClusterTests
         );
 
         away.Start();
-        await Cluster.SameStateAsync(Rows, CatchUpBound);
+        await Cluster.SameStateAsync(Rows);
         await away.ReadyAsync();
 
         var count = await away.Client.SendAsync(

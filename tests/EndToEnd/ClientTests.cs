@@ -82,7 +82,6 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         var waiting = second.Locks.AcquireAsync("jobs", _long, Cancellation);
         await Eventually.HoldsAsync(
             "the second waits",
-            TestCluster.StartBound,
             async () => (await first.Locks.GetAsync("jobs", cancellation: Cancellation))!.Waiters.Count == 1
         );
         Assert.True(await held.ReleaseAsync(Cancellation));
@@ -105,7 +104,6 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         var waiting = second.Locks.AcquireAsync("kept", _long with { Owner = "second" }, Cancellation);
         await Eventually.HoldsAsync(
             "the second waits",
-            TestCluster.StartBound,
             async () => (await first.Locks.GetAsync("kept", cancellation: Cancellation))!.Waiters.Count == 1
         );
 
@@ -185,7 +183,6 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         var waiting = second.Locks.AcquireAsync("given-up", _long, stop.Token);
         await Eventually.HoldsAsync(
             "the second waits",
-            TestCluster.StartBound,
             async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 1
         );
 
@@ -194,7 +191,6 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         await Eventually.HoldsAsync(
             "nobody waits",
-            TestCluster.StartBound,
             async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 0
         );
     }
@@ -316,7 +312,6 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
             var before = Volatile.Read(ref done);
             await Eventually.HoldsAsync(
                 "rows are written",
-                TestCluster.StartBound,
                 async () =>
                 {
                     await Task.WhenAll(writers.Where(writer => writer.IsCompleted));

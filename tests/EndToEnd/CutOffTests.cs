@@ -19,7 +19,7 @@ public sealed class CutOffTests : ClusterTests
         var cutOff = Cluster.Others(leader).First();
         var old = await leader.Client.PutAsync("key", "old");
         Assert.Equal(201, old.Status);
-        await Cluster.SameStateAsync(old.Number("Raft-Revision"), TestCluster.StartBound);
+        await Cluster.SameStateAsync(old.Number("Raft-Revision"));
         Assert.Equal(0, await cutOff.StopAsync());
         var renewed = await leader.Client.PutAsync("key", "new");
         Assert.Equal(200, renewed.Status);

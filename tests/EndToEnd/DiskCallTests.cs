@@ -87,9 +87,6 @@ public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(sha
     {
         node.Start();
         await node.ReadyAsync();
-        Assert.Equal(
-            Cluster.Ledger.Acknowledged,
-            await Cluster.SameStateAsync(Cluster.Ledger.Acknowledged, TestCluster.StartBound)
-        );
+        Assert.Equal(Cluster.Ledger.Acknowledged, await Cluster.SameStateAsync(Cluster.Ledger.Acknowledged));
     }
 }

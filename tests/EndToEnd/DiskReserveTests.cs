@@ -15,8 +15,6 @@ public sealed class DiskReserveTests : ClusterTests
 {
     private const int Clients = 4;
 
-    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(120);
-
     private int _next;
 
     // A follower whose disk is low before the others' are goes on: the reserve is far more than what they differ by.
@@ -35,7 +33,6 @@ public sealed class DiskReserveTests : ClusterTests
         var leader = await Cluster.LeaderAsync();
         await Eventually.HoldsAsync(
             "a write that grows is refused",
-            _bound,
             async () =>
                 await WriteAsync(leader, ledger, "fill/3/") is WriteResult.Refused refused
                 && refused.Why.Contains("disk-full", StringComparison.Ordinal),
@@ -73,7 +70,6 @@ public sealed class DiskReserveTests : ClusterTests
         // Nobody is told anything.
         await Eventually.HoldsAsync(
             "writes go on by themselves",
-            _bound,
             async () => await WriteAsync(leader, ledger, "again/") is WriteResult.Acknowledged,
             () => Cluster.Logs(10)
         );
@@ -131,7 +127,7 @@ public sealed class DiskReserveTests : ClusterTests
     private async Task HoldsAsync(Ledger ledger, params string[] deleted)
     {
         var gone = deleted.ToHashSet();
-        await Cluster.SameStateAsync(ledger.Newest.Revision, _bound);
+        await Cluster.SameStateAsync(ledger.Newest.Revision);
         foreach (var node in Cluster.Nodes)
         {
             var settled = ledger.Entries.Where(entry => entry.Result is not WriteResult.Unknown);

@@ -13,8 +13,6 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class DiskTests : ClusterTests
 {
-    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(120);
-
     private int _next;
 
     // The log's files are 4 MiB then, and rows are in files when four of them are full. A leader that looks for old
@@ -157,7 +155,7 @@ public sealed class DiskTests : ClusterTests
         );
         await hurt.SaysAsync("handed over the leadership");
         hurt.Start();
-        Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged, _bound));
+        Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged));
         foreach (var node in Cluster.Nodes)
         {
             for (var row = 0; row < acknowledged; row++)
@@ -203,7 +201,7 @@ public sealed class DiskTests : ClusterTests
     {
         node.Start();
         await node.ReadyAsync();
-        Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged, _bound));
+        Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged));
     }
 
     private static Task ReadAsync(NodeProcess node, int row) =>

@@ -33,7 +33,7 @@ public sealed class DurabilityTests : ClusterTests
 
         leader.Start();
         await Cluster.ReadyAsync();
-        await Cluster.SameStateAsync(after.Number("Raft-Revision"), TestCluster.StartBound);
+        await Cluster.SameStateAsync(after.Number("Raft-Revision"));
         Assert.Equal(404, (await leader.Client.GetAsync($"alone {round}", ("Raft-Consistency", "local"))).Status);
     }
 

@@ -99,11 +99,7 @@ public sealed class ExactlyOnceTests(SharedCluster shared) : SharedClusterTests(
         for (var round = 0; round < Rounds; round++)
         {
             var before = done();
-            await Eventually.HoldsAsync(
-                "writes go on",
-                TestCluster.StartBound,
-                () => Task.FromResult(done() > before + atLeast)
-            );
+            await Eventually.HoldsAsync("writes go on", () => Task.FromResult(done() > before + atLeast));
             var leader = await Cluster.LeaderAsync();
             await leader.KillAsync();
             await Cluster.LeaderAsync();
@@ -119,7 +115,6 @@ public sealed class ExactlyOnceTests(SharedCluster shared) : SharedClusterTests(
         var tries = 0;
         var answer = await Eventually.HasAsync(
             $"the addition {key} is done",
-            TestCluster.StartBound,
             async () =>
             {
                 var node = Cluster.Nodes[tries++ % Cluster.Nodes.Count];

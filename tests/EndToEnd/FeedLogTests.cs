@@ -53,7 +53,6 @@ public sealed class FeedLogTests : ClusterTests
             var before = Volatile.Read(ref done);
             await Eventually.HoldsAsync(
                 "writes go on",
-                TestCluster.StartBound,
                 async () =>
                 {
                     await Task.WhenAll(writers.Where(writer => writer.IsCompleted));
@@ -74,10 +73,9 @@ public sealed class FeedLogTests : ClusterTests
         await Task.WhenAll(writers);
         await Eventually.HoldsAsync(
             "all leases have ended",
-            TestCluster.StartBound,
             async () => await client.Table("$leases").CountAsync(new RangeQuery(), cancellation: Cancellation) == 0
         );
-        var revision = await Cluster.SameStateAsync(1, TestCluster.StartBound);
+        var revision = await Cluster.SameStateAsync(1);
         await whole.RunAsync(Endpoints(0), (int)revision);
         await late.UntilAsync(Endpoints(1), revision);
         var shown = await RowsAsync(client, revision);

@@ -15,8 +15,6 @@ public sealed class FeedTests : ClusterTests
 {
     private const int Rounds = 3;
 
-    private static readonly TimeSpan CatchUpBound = TimeSpan.FromSeconds(120);
-
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>So little log is kept that a node that was away needs a snapshot.</summary>
@@ -50,7 +48,6 @@ public sealed class FeedTests : ClusterTests
                 var missing = (await LogAsync(leader)).Last;
                 await Eventually.HoldsAsync(
                     "the log is cut",
-                    CatchUpBound,
                     async () =>
                     {
                         await WriteAsync(
@@ -76,11 +73,10 @@ public sealed class FeedTests : ClusterTests
         }
 
         await Cluster.ReadyAsync();
-        var revision = await Cluster.SameStateAsync(ledger.Newest.Revision, CatchUpBound);
+        var revision = await Cluster.SameStateAsync(ledger.Newest.Revision);
         await moved.RunAsync(revision, Cancellation);
         await Eventually.HoldsAsync(
             "every consumer has come to the end",
-            CatchUpBound,
             () => Task.FromResult(steady.TrueForAll(consumer => consumer.Seen.Count >= revision)),
             () => string.Join(", ", steady.Select(consumer => consumer.Seen.Count))
         );

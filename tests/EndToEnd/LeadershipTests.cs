@@ -83,7 +83,6 @@ public sealed class LeadershipTests : ClusterTests
             drained.Start();
             await Eventually.HoldsAsync(
                 "the drained node says that it is",
-                TestCluster.StartBound,
                 async () =>
                     await drained.ViewAsync() is not null
                     && await drained.Client.GetAsync("a") is not null

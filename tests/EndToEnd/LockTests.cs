@@ -9,8 +9,6 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class LockTests : ClusterTests
 {
-    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
-
     [Fact]
     public async Task A_holder_that_gave_no_sign_of_life_can_not_write_with_its_fence()
     {
@@ -31,7 +29,7 @@ public sealed class LockTests : ClusterTests
 
         Assert.Equal(200, (await there.Client.PutAsync("jobs/1", "y", ("Raft-Fence", $"a;{fresh}"))).Status);
         Assert.Equal("y", (await here.Client.GetAsync("jobs/1")).Text);
-        await Cluster.SameStateAsync(1, _bound);
+        await Cluster.SameStateAsync(1);
     }
 
     [Fact]
@@ -62,12 +60,11 @@ public sealed class LockTests : ClusterTests
         // And nobody keeps that one alive any more.
         await Eventually.HoldsAsync(
             "the row goes with its lease",
-            _bound,
             async () => (await here.Client.GetAsync("kept")).Status == 404
         );
         leader.Start();
         await leader.ReadyAsync();
-        await Cluster.SameStateAsync(1, _bound);
+        await Cluster.SameStateAsync(1);
     }
 
     /// <summary>
@@ -161,7 +158,6 @@ public sealed class LockTests : ClusterTests
     private static Task WrittenAsync(string file, string text) =>
         Eventually.HoldsAsync(
             $"the command writes {text}",
-            _bound,
             async () =>
                 File.Exists(file)
                 && (await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken)).Trim() == text,
@@ -230,7 +226,6 @@ public sealed class LockTests : ClusterTests
     private static async Task<long[]> QueueAsync(NodeProcess node, params string[] owners) =>
         await Eventually.HasAsync(
             $"{string.Join(", ", owners)} wait",
-            _bound,
             async () =>
             {
                 var waiters = (await node.Client.SendAsync(HttpMethod.Get, "/v1/locks/a", body: null))

@@ -9,8 +9,6 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class MembershipTests : ClusterTests
 {
-    private static readonly TimeSpan ChangeBound = TimeSpan.FromSeconds(90);
-
     private protected override int Count => 1;
 
     private protected override string[] Options =>
@@ -54,11 +52,10 @@ public sealed class MembershipTests : ClusterTests
         }
 
         var replica = await Cluster.JoinAsync(first, [.. Options, "--promote", "never"]);
-        await Cluster.SameStateAsync(1, ChangeBound);
+        await Cluster.SameStateAsync(1);
         // The rows are there a moment before the log is begun anew behind them.
         await Eventually.HoldsAsync(
             "its log begins behind the snapshot",
-            ChangeBound,
             async () => await FirstIndexAsync(replica) > 1
         );
         Assert.Equal("learner", (await replica.ViewAsync())!.Role);
@@ -71,7 +68,7 @@ public sealed class MembershipTests : ClusterTests
         Assert.Equal(0, await replica.StopAsync());
         replica.Start();
         await replica.ReadyAsync();
-        await Cluster.SameStateAsync(2, ChangeBound);
+        await Cluster.SameStateAsync(2);
         Assert.Equal(
             ["voter", "learner"],
             (await MembersAsync(first)).Select(member => member.GetProperty("role").GetString())
@@ -157,7 +154,6 @@ public sealed class MembershipTests : ClusterTests
         var client = Cluster.Nodes[0].Client;
         await Eventually.HoldsAsync(
             "it is added again",
-            ChangeBound,
             async () => (await client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status is 200 or 201
         );
         gone.Start();
@@ -177,7 +173,6 @@ public sealed class MembershipTests : ClusterTests
         var (url, peer) = (gone.Settings.Url, gone.Settings.Peer);
         await Eventually.HoldsAsync(
             "it is added again",
-            ChangeBound,
             async () =>
                 (
                     await Cluster
@@ -213,7 +208,7 @@ public sealed class MembershipTests : ClusterTests
         again.Start();
         await again.ReadyAsync();
         await UntilAsync(members => members.Count(IsVoter) == 3, "three voters again");
-        await Cluster.SameStateAsync(1, ChangeBound);
+        await Cluster.SameStateAsync(1);
     }
 
     [Fact]
@@ -239,7 +234,7 @@ public sealed class MembershipTests : ClusterTests
             .Nodes[0]
             .Client.PutAsync("a", "1", ("Raft-Durability", "all"), ("Raft-Wait", "2m"));
         Assert.Equal(201, everywhere.Status);
-        await Cluster.SameStateAsync(1, ChangeBound);
+        await Cluster.SameStateAsync(1);
     }
 
     [Fact]
@@ -281,7 +276,6 @@ public sealed class MembershipTests : ClusterTests
         JsonElement[] members = [];
         return Eventually.HoldsAsync(
             what,
-            ChangeBound,
             async () => holds(members = await MembersAsync(Cluster.Nodes[0])),
             () => string.Join(", ", members.Select(member => member.ToString()))
         );
@@ -307,7 +301,6 @@ public sealed class MembershipTests : ClusterTests
         Answer? last = null;
         await Eventually.HoldsAsync(
             $"DELETE /v1/members/{gone.Id} is done",
-            ChangeBound,
             async () =>
             {
                 last = await through.Client.SendAsync(HttpMethod.Delete, $"/v1/members/{gone.Id}", body: null);

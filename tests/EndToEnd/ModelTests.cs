@@ -48,9 +48,6 @@ public sealed class ModelTests : ClusterTests
             }
         }
 
-        Assert.Equal(
-            referee.Store.Revision,
-            await Cluster.SameStateAsync(referee.Store.Revision, TestCluster.StartBound)
-        );
+        Assert.Equal(referee.Store.Revision, await Cluster.SameStateAsync(referee.Store.Revision));
     }
 }

@@ -57,7 +57,6 @@ public sealed class NamedNodesTests
             var other = nodes.First(node => node.Id != leader);
             await Eventually.HoldsAsync(
                 "the others write on",
-                TestCluster.StartBound,
                 async () => (await other.Client.PutAsync("a", "2")).Status is 200
             );
             Assert.Equal("2", (await nodes.Last(node => node.Id != leader).Client.GetAsync("a")).Text);

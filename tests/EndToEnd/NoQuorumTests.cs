@@ -32,7 +32,6 @@ public sealed class NoQuorumTests : ClusterTests
         var round = 0;
         await Eventually.HoldsAsync(
             "the leader refuses writes since nobody leads",
-            TestCluster.StartBound,
             async () =>
             {
                 var key = $"later/{round++}";

@@ -18,7 +18,7 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
     {
         var leader = await Cluster.LeaderAsync();
         Assert.Equal(201, (await leader.Client.PutAsync("a", "1")).Status);
-        await Cluster.SameStateAsync(1, TimeSpan.FromSeconds(60));
+        await Cluster.SameStateAsync(1);
 
         var well = await ExamineAsync();
         // How quick its disk and network are is this machine's business.
@@ -96,7 +96,6 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         var leader = await Cluster.LeaderAsync();
         await Eventually.HoldsAsync(
             "each follower told its room",
-            TimeSpan.FromSeconds(30),
             async () =>
             {
                 var view = (await leader.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Json;

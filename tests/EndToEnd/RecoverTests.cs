@@ -8,8 +8,6 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class RecoverTests : ClusterTests
 {
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(60);
-
     [Fact]
     public async Task Fullest_folder_becomes_a_cluster_with_every_row_of_its_log()
     {
@@ -56,7 +54,7 @@ public sealed class RecoverTests : ClusterTests
         );
         joined.Start();
         await joined.ReadyAsync();
-        await Eventually.HoldsAsync("two voters", Bound, async () => await VotersAsync(joined) == 2);
+        await Eventually.HoldsAsync("two voters", async () => await VotersAsync(joined) == 2);
         Assert.Equal(
             201,
             (await joined.Client.PutAsync("after", "it", ("Raft-Durability", "all"), ("Raft-Wait", "2m"))).Status
@@ -84,7 +82,7 @@ public sealed class RecoverTests : ClusterTests
             Assert.Equal(201, (await leader.Client.PutAsync($"row/{row}", $"value {row}")).Status);
         }
 
-        await Cluster.SameStateAsync(20, Bound);
+        await Cluster.SameStateAsync(20);
         var hash = (await left.ViewAsync())!.StateHash;
         foreach (var node in Cluster.Nodes)
         {
@@ -141,7 +139,6 @@ public sealed class RecoverTests : ClusterTests
         {
             await Eventually.HoldsAsync(
                 "a write",
-                Bound,
                 async () => (await wiped[0].Client.PutAsync("new", "v")).Status < 300
             );
         }
@@ -151,7 +148,6 @@ public sealed class RecoverTests : ClusterTests
             // Each has then applied all that its history has.
             await Eventually.HoldsAsync(
                 "a read",
-                Bound,
                 async () => (await node.Client.GetAsync("new")).Status == (hasWritten ? 200 : 404)
             );
         }
@@ -160,7 +156,6 @@ public sealed class RecoverTests : ClusterTests
         await await Task.WhenAny(wiped.Select(node => node.SaysAsync("have different histories")));
         await Eventually.HoldsAsync(
             "the doctor's finding",
-            Bound,
             async () =>
                 (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out.Contains(
                     "restarted with empty folders",

@@ -10,8 +10,6 @@ public sealed class ScheduledBackupTests : ClusterTests
     private const int Kept = 2;
     private const int Increments = 2;
 
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(90);
-
     private readonly string _folder = Path.Combine(Path.GetTempPath(), $"raftcluster-backups-{Guid.NewGuid():n}");
     private long _rows;
 
@@ -38,7 +36,6 @@ public sealed class ScheduledBackupTests : ClusterTests
         var full = new HashSet<string>();
         await Eventually.HoldsAsync(
             "each node has made more than it keeps",
-            Bound,
             async () =>
             {
                 await WriteAsync();
@@ -59,7 +56,7 @@ public sealed class ScheduledBackupTests : ClusterTests
             );
         }
 
-        await Eventually.HoldsAsync("what was left is gone", Bound, () => Task.FromResult(!File.Exists(left)));
+        await Eventually.HoldsAsync("what was left is gone", () => Task.FromResult(!File.Exists(left)));
         Assert.True(File.Exists(other));
 
         await StopAsync();
@@ -81,12 +78,12 @@ public sealed class ScheduledBackupTests : ClusterTests
     public async Task A_failure_is_said_loudly_and_goes_by_itself()
     {
         await WriteAsync();
-        await Eventually.HoldsAsync("a first backup", Bound, () => Task.FromResult(Files().Count > 0));
+        await Eventually.HoldsAsync("a first backup", () => Task.FromResult(Files().Count > 0));
 
         // A file in the folder's place: nothing can be made there, whoever this runs as.
-        await Eventually.HoldsAsync("the folder is gone", Bound, () => Task.FromResult(Replace()));
+        await Eventually.HoldsAsync("the folder is gone", () => Task.FromResult(Replace()));
         var node = Cluster.Nodes[0];
-        await Eventually.HoldsAsync("the node says so", Bound, async () => await ErrorAsync(node) is not null);
+        await Eventually.HoldsAsync("the node says so", async () => await ErrorAsync(node) is not null);
         await Eventually.HoldsAsync(
             "its log says so too",
             () =>
@@ -102,7 +99,6 @@ public sealed class ScheduledBackupTests : ClusterTests
         File.Delete(_folder);
         await Eventually.HoldsAsync(
             "it is made again",
-            Bound,
             async () => await ErrorAsync(node) is null && Files().Count > 0
         );
         await StopAsync();

@@ -34,7 +34,6 @@ public sealed class SetBackCopyTests : ClusterTests
         await WriteAsync(HttpMethod.Delete, "gone", null);
         await Eventually.HoldsAsync(
             "the tombstone is forgotten",
-            TestCluster.StartBound,
             async () =>
                 (await other.SendAsync(HttpMethod.Get, "/v1/tables/carts/copies", null))
                     .Json.GetProperty("copies")
@@ -57,14 +56,12 @@ public sealed class SetBackCopyTests : ClusterTests
         Task ShowsAsync(string key, int status) =>
             Eventually.HoldsAsync(
                 $"all replicas respond {status} for {key}",
-                TestCluster.StartBound,
                 async () => (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status == status
             );
 
         Task WriteAsync(HttpMethod method, string key, string? value) =>
             Eventually.HoldsAsync(
                 "all replicas have the write",
-                TestCluster.StartBound,
                 async () =>
                     (await other.SendAsync(method, $"{Rows}/{key}?w=all", value)).Status is 200 or 201 or 404
                     && (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status

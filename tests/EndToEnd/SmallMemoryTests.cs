@@ -57,9 +57,9 @@ public sealed class SmallMemoryTests : ClusterTests
 
         await Eventually.HoldsAsync(
             "the other site has the next write",
-            TimeSpan.FromMinutes(10),
             async () =>
-                (await other.Nodes[0].Client.SendAsync(HttpMethod.Get, "/v1/tables/t/rows/behind", null)).Status == 200
+                (await other.Nodes[0].Client.SendAsync(HttpMethod.Get, "/v1/tables/t/rows/behind", null)).Status == 200,
+            limit: TimeSpan.FromMinutes(10)
         );
         var last = await SendAsync(HttpMethod.Get, $"/v1/tables/t/rows/{rows[^1]}", at: other);
         Assert.True(last.Text == $$"""{"text":"{{text}}","n":1}""");

@@ -74,7 +74,6 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         one.Start();
         await Eventually.HoldsAsync(
             "it says what to do",
-            TimeSpan.FromSeconds(60),
             () =>
                 Task.FromResult(one.Log.Tail(int.MaxValue).Contains("--accept-history-time", StringComparison.Ordinal))
         );

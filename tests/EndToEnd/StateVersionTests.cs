@@ -13,11 +13,7 @@ public sealed class StateVersionTests : ClusterTests
     public async Task First_newer_entry_keeps_its_place_in_a_batch_and_joiners_know_of_it()
     {
         // As after an upgrade: the cluster has an old state version, and all nodes can apply more.
-        await Eventually.HoldsAsync(
-            "the leader knows every member's version, and the cluster has begun",
-            TestCluster.StartBound,
-            IsBegunAsync
-        );
+        await Eventually.HoldsAsync("the leader knows every member's version, and the cluster has begun", IsBegunAsync);
         await TestCluster.KillAsync([.. Cluster.Nodes]);
         Cluster.Nodes.ToList().ForEach(held => held.StartWith());
         await Cluster.ReadyAsync();

@@ -64,7 +64,6 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         Task SaysAsync(string what) =>
             Eventually.HoldsAsync(
                 what,
-                TestCluster.StartBound,
                 () => Task.FromResult(one.Log.Tail(1000).Contains(what, StringComparison.Ordinal)),
                 () => one.Log.Tail(50)
             );
@@ -81,7 +80,6 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         two.Start(manager.Environment());
         await Eventually.HoldsAsync(
             "it can't join",
-            TestCluster.StartBound,
             () => Task.FromResult(two.Log.Tail(50).Contains("could not join yet", StringComparison.Ordinal)),
             () => two.Log.Tail(50)
         );
@@ -124,7 +122,6 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         using var http = new HttpClient { BaseAddress = there };
         await Eventually.HoldsAsync(
             "it serves there",
-            TestCluster.StartBound,
             async () =>
             {
                 try

@@ -18,8 +18,6 @@ public sealed class ThemeModelTests : ClusterTests
     /// <summary>The leader is killed during each act whose number this divides.</summary>
     private const int KillEvery = 40;
 
-    private static readonly TimeSpan Bound = TimeSpan.FromSeconds(90);
-
     private readonly World _world = new();
     private readonly List<Exchange> _done = [];
     private string? _session;
@@ -63,7 +61,7 @@ public sealed class ThemeModelTests : ClusterTests
             }
         }
 
-        Assert.Equal(_world.Revision, await Cluster.SameStateAsync(_world.Revision, Bound));
+        Assert.Equal(_world.Revision, await Cluster.SameStateAsync(_world.Revision));
         foreach (var node in Cluster.Nodes)
         {
             Assert.Equal(_world.Log, await FeedAsync(node));
@@ -76,7 +74,7 @@ public sealed class ThemeModelTests : ClusterTests
             await RepeatAsync(exchange, exchange.Answer.Length);
         }
 
-        Assert.Equal(_world.Revision, await Cluster.SameStateAsync(_world.Revision, Bound));
+        Assert.Equal(_world.Revision, await Cluster.SameStateAsync(_world.Revision));
     }
 
     private async Task DefineAsync(string table, string definition)
@@ -173,7 +171,6 @@ public sealed class ThemeModelTests : ClusterTests
         ];
         return Eventually.HasAsync(
             $"{exchange.Method} {exchange.Target} is settled",
-            Bound,
             async () =>
             {
                 try
@@ -240,7 +237,6 @@ public sealed class ThemeModelTests : ClusterTests
     private Task<Answer> ReadAsync(int node, string target) =>
         Eventually.HasAsync(
             $"{target} is read",
-            Bound,
             async () =>
             {
                 var answer = await Cluster

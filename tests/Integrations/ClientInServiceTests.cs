@@ -87,7 +87,6 @@ public sealed class ClientInServiceTests : NodeTests
         await other.StartAsync(Cancellation);
         await EndToEnd.Cluster.Eventually.HoldsAsync(
             "a waiter",
-            TimeSpan.Zero,
             async () => await Client.Locks.GetAsync("worker", cancellation: Cancellation) is { Waiters.Count: 1 }
         );
         Assert.False(turns.Reader.TryRead(out _));

@@ -95,7 +95,6 @@ public sealed class DistributedLockTests : NodeTests
     private Task TicketsAsync(int count) =>
         Eventually.HoldsAsync(
             $"{count} tickets",
-            TimeSpan.Zero,
             async () => await Client.Locks.ListAsync(cancellation: Cancellation).CountAsync(Cancellation) == count
         );
 }

@@ -24,7 +24,6 @@ public sealed class LeaderReachabilityTests
         string? why = null;
         await Eventually.HoldsAsync(
             "n2 notices",
-            TimeSpan.Zero,
             async () =>
             {
                 // A machine that stands still makes the leader step down.

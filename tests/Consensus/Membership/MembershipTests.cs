@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Tests.Consensus.Elections;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
@@ -103,7 +104,11 @@ public sealed class MembershipTests
         var proposal = await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, expiry.Token);
         Assert.True(proposal is Proposal.Unknown or Proposal.NotLeader, $"{proposal}");
         Assert.Null(await leader.ConfirmLeadershipAsync(expiry.Token));
-        await UntilAsync(() => leader.Status.Role != Role.Leader, "the leader steps down");
+        while (leader.LedTerm is > 0 and var term)
+        {
+            await leader.WaitForLedTermAsync(term, Cancellation);
+        }
+
         Assert.All(cluster.Nodes, node => Assert.NotEqual(Role.Leader, node.Status.Role));
         Assert.All(
             ["n4", "n5", leader.Status.Self.Id],
@@ -131,12 +136,12 @@ public sealed class MembershipTests
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);
         var (id, term) = (leader.Status.Self.Id, leader.Status.Term);
-        await UntilAsync(
+        await Eventually.HoldsAsync(
+            "it has heard of all others",
             () =>
                 leader.Status.Members.All(member =>
                     member is { LastContact: not null } && member.MatchIndex == leader.Status.LastIndex
-                ),
-            "it has heard of all others"
+                )
         );
         Assert.IsType<MembershipResponse.NotLeader>(
             await leader.ChangeMembersAsync(new MemberChange.Remove(id), Cancellation)
@@ -225,13 +230,13 @@ public sealed class MembershipTests
             .Select(member => member.Id)
             .ToArray();
         await cluster.StopAsync(others[0]);
-        await UntilAsync(
+        await Eventually.HoldsAsync(
+            "the silence is noticed",
             () =>
                 !(
                     leader.Status.Members.Single(member => member.Member.Id == others[0]).LastContact
                     <= TestCluster.ElectionTimeout * 2
-                ),
-            "the silence is noticed"
+                )
         );
         var refused = Assert.IsType<MembershipResponse.Rejected>(
             await leader.ChangeMembersAsync(new MemberChange.Remove(others[1]), Cancellation)
@@ -258,7 +263,7 @@ public sealed class MembershipTests
             Cancellation
         );
         Assert.Equal(2, promoted.Configuration.Voters.Count());
-        await UntilAsync(() => cluster["n2"].Status.Role == Role.Follower, "it has a vote, and knows it");
+        await Eventually.HoldsAsync("it has a vote, and knows it", () => cluster["n2"].Status.Role == Role.Follower);
         var revision = await WriteAsync(cluster, 3, 0);
 
         var demoted = await cluster.ChangeAsync(
@@ -266,7 +271,7 @@ public sealed class MembershipTests
             Cancellation
         );
         Assert.Equal("n1", Assert.Single(demoted.Configuration.Voters).Id);
-        await UntilAsync(() => cluster["n2"].Status.Role == Role.Learner, "it has no vote, and knows it");
+        await Eventually.HoldsAsync("it has no vote, and knows it", () => cluster["n2"].Status.Role == Role.Learner);
         await cluster.StopAsync("n2");
         await WriteAsync(cluster, 3, revision);
     }
@@ -318,7 +323,10 @@ public sealed class MembershipTests
             );
         }
 
-        await UntilAsync(() => Names(cluster["n2"]) is ["n1", "n2 (learner)", "n3"], "the learner knows them all");
+        await Eventually.HoldsAsync(
+            "the learner knows them all",
+            () => Names(cluster["n2"]) is ["n1", "n2 (learner)", "n3"]
+        );
         revision = await WriteAsync(cluster, 5, revision);
         await AssertEqualAsync(cluster, revision);
     }
@@ -357,7 +365,10 @@ public sealed class MembershipTests
         ];
 
     private static Task UntilVoterAsync(TestCluster cluster, string id) =>
-        UntilAsync(() => cluster[id].Status.Role is Role.Follower or Role.Leader, $"{id} has a vote, and knows it");
+        Eventually.HoldsAsync(
+            $"{id} has a vote, and knows it",
+            () => cluster[id].Status.Role is Role.Follower or Role.Leader
+        );
 
     private static async Task<long> WriteAsync(TestCluster cluster, int count, long revision, int size = 1)
     {
@@ -390,22 +401,5 @@ public sealed class MembershipTests
         }
 
         Assert.Single(cluster.Nodes.Select(node => cluster.Rows(node.Status.Self.Id).Applied.StateHash).Distinct());
-    }
-
-    private static async Task UntilAsync(Func<bool> condition, string what)
-    {
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        expiry.CancelAfter(TimeSpan.FromSeconds(60));
-        try
-        {
-            while (!condition())
-            {
-                await Task.Delay(10, expiry.Token);
-            }
-        }
-        catch (OperationCanceledException) when (!Cancellation.IsCancellationRequested)
-        {
-            Assert.Fail($"it never came about that {what}");
-        }
     }
 }

@@ -2,6 +2,7 @@ using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Tests.Consensus.Elections;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
@@ -88,10 +89,10 @@ public sealed class PartitionedChangeTests
         );
 
         network.Mend();
-        while (Configured(await cluster.OtherLeaderAsync("n4", Cancellation), "n4") is not { IsVoter: true })
-        {
-            await Task.Delay(10, Cancellation);
-        }
+        await Eventually.HoldsAsync(
+            "n4 has a vote",
+            async () => Configured(await cluster.OtherLeaderAsync("n4", Cancellation), "n4") is { IsVoter: true }
+        );
 
         await load.ProgressAsync(50, Cancellation);
         await AuditAsync(cluster, load);
@@ -138,36 +139,38 @@ public sealed class PartitionedChangeTests
     private static ConfiguredMember? Configured(ConsensusNode node, string id) =>
         node.Status.Members.FirstOrDefault(member => member.Member.Id == id)?.Configured;
 
-    private static async Task RemoveAsync(TestCluster cluster, string gone, ConsensusNode except)
-    {
-        while (true)
-        {
-            var leader = await cluster.OtherLeaderAsync(except.Status.Self.Id, Cancellation);
-            if (Configured(leader, gone) is null && leader.Status.IsConfigurationCommitted)
+    private static Task RemoveAsync(TestCluster cluster, string gone, ConsensusNode except) =>
+        Eventually.HoldsAsync(
+            $"{gone} is removed",
+            async () =>
             {
-                return;
+                var leader = await cluster.OtherLeaderAsync(except.Status.Self.Id, Cancellation);
+                if (Configured(leader, gone) is null && leader.Status.IsConfigurationCommitted)
+                {
+                    return true;
+                }
+
+                // The one to be removed may lead: it hands over first.
+                await leader.ChangeMembersAsync(new MemberChange.Remove(gone), Cancellation);
+                return false;
             }
+        );
 
-            // The one to be removed may lead: it hands over first.
-            await leader.ChangeMembersAsync(new MemberChange.Remove(gone), Cancellation);
-            await Task.Delay(10, Cancellation);
-        }
-    }
-
-    private static async Task UntilDoneAsync(Func<ValueTask<MembershipResponse>> change)
-    {
-        while (true)
-        {
-            var answer = await change();
-            if (answer is MembershipResponse.Done)
+    private static Task UntilDoneAsync(Func<ValueTask<MembershipResponse>> change) =>
+        Eventually.HoldsAsync(
+            "the change is made",
+            async () =>
             {
-                return;
-            }
+                var answer = await change();
+                if (answer is MembershipResponse.Done)
+                {
+                    return true;
+                }
 
-            Assert.IsType<MembershipResponse.Rejected>(answer);
-            await Task.Delay(10, Cancellation);
-        }
-    }
+                Assert.IsType<MembershipResponse.Rejected>(answer);
+                return false;
+            }
+        );
 
     /// <summary>All are at the same rows in the end, and each acknowledged write is among them.</summary>
     private static async Task AuditAsync(TestCluster cluster, Load load)

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
@@ -74,12 +75,10 @@ public sealed class RandomMembershipTests
         }
 
         // Learners are still given votes by themselves: they agree once that is over.
-        using var bound = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        bound.CancelAfter(TimeSpan.FromSeconds(30));
-        while (cluster.Running.Select(id => Shown(cluster[id])).Distinct().Count() > 1)
-        {
-            await Task.Delay(10, bound.Token);
-        }
+        await Eventually.HoldsAsync(
+            "all show the same members",
+            () => cluster.Running.Select(id => Shown(cluster[id])).Distinct().Count() <= 1
+        );
 
         // Each write is one revision, and each acknowledged one a revision of its own.
         Assert.Single(cluster.Running.Select(id => cluster.Rows(id).Applied.StateHash).Distinct());
@@ -102,19 +101,20 @@ public sealed class RandomMembershipTests
     /// <returns>Whether it was made; it may be refused, for the members are as they are.</returns>
     private static async Task<bool> TryAsync(TestCluster cluster, MemberChange change)
     {
-        while (true)
-        {
-            var leader = await cluster.LeaderAsync(Cancellation);
-            switch (await leader.ChangeMembersAsync(change, Cancellation))
+        var last = await Eventually.HasAsync<MembershipResponse>(
+            $"the change is made or refused: {change}",
+            async () =>
             {
-                case MembershipResponse.Done:
-                    return true;
-                case MembershipResponse.Rejected { Reason: not MembershipRejection.ChangeInProgress }:
-                    return false;
+                var leader = await cluster.LeaderAsync(Cancellation);
+                var response = await leader.ChangeMembersAsync(change, Cancellation);
+                var isFinal =
+                    response
+                    is MembershipResponse.Done
+                        or MembershipResponse.Rejected { Reason: not MembershipRejection.ChangeInProgress };
+                return isFinal ? response : null;
             }
-
-            await Task.Delay(10, Cancellation);
-        }
+        );
+        return last is MembershipResponse.Done;
     }
 
     /// <summary>Writes through whoever leads, one after the other, until the end.</summary>

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using ExitCode = RaftCluster.Node.ExitCode;
 
 namespace RaftCluster.Tests.Consensus.Membership;
@@ -143,7 +144,7 @@ public sealed class StateVersionTests
         await RestartAsync(cluster, "n2", Beginning);
         var undecided = (await cluster.LeaderAsync(Cancellation)).Status.Configuration;
         await cluster.StartAsync("n3", with: options => Beginning(options) with { StateVersion = late });
-        await UntilAsync(cluster, status => status.Configuration > undecided);
+        await LeaderShowsAsync(cluster, "a new configuration", status => status.Configuration > undecided);
         Assert.Equal(late, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
     }
 
@@ -161,7 +162,7 @@ public sealed class StateVersionTests
 
         await cluster.StartAsync("n3", with: options => Beginning(options) with { Failover = FailoverMode.Manual });
 
-        await UntilAsync(cluster, status => status.Configuration > undecided);
+        await LeaderShowsAsync(cluster, "a new configuration", status => status.Configuration > undecided);
         Assert.Equal(5, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
     }
 
@@ -263,13 +264,15 @@ public sealed class StateVersionTests
     }
 
     private static Task SaidAsync(TestCluster cluster, string id, int version) =>
-        UntilAsync(cluster, status => status.Members.Single(member => member.Member.Id == id).StateVersion == version);
+        LeaderShowsAsync(
+            cluster,
+            $"version {version} of {id}",
+            status => status.Members.Single(member => member.Member.Id == id).StateVersion == version
+        );
 
-    private static async Task UntilAsync(TestCluster cluster, Func<ConsensusStatus, bool> holds)
-    {
-        while (!holds((await cluster.LeaderAsync(Cancellation)).Status))
-        {
-            await Task.Delay(10, Cancellation);
-        }
-    }
+    private static Task LeaderShowsAsync(TestCluster cluster, string what, Func<ConsensusStatus, bool> holds) =>
+        Eventually.HoldsAsync(
+            $"the leader shows {what}",
+            async () => holds((await cluster.LeaderAsync(Cancellation)).Status)
+        );
 }

@@ -4,6 +4,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
 
@@ -56,10 +57,7 @@ public sealed class LostDiskTests : IDisposable
         }
 
         // By now it counts: without the one that saved it, the cluster goes on.
-        while (cluster[lost].Status.IsNew)
-        {
-            await Task.Delay(5, Cancellation);
-        }
+        await Eventually.HoldsAsync("it counts", () => !cluster[lost].Status.IsNew);
 
         await cluster.StopAsync(leader);
         var next = await cluster.LeaderAsync(Cancellation);
@@ -114,10 +112,7 @@ public sealed class LostDiskTests : IDisposable
 
         await cluster.StartAsync(leader);
         Assert.Equal(leader, (await cluster.LeaderAsync(Cancellation)).Status.Self.Id);
-        while (cluster[lost].Status.RebuildReason is not null)
-        {
-            await Task.Delay(5, Cancellation);
-        }
+        await Eventually.HoldsAsync("it is rebuilt", () => cluster[lost].Status.RebuildReason is null);
 
         await cluster[lost].WaitForAppliedAsync(written.Index, Cancellation);
     }
@@ -219,10 +214,10 @@ public sealed class LostDiskTests : IDisposable
         foreach (var id in (string[])["n2", "n3"])
         {
             await cluster.JoinAsync(id, Promotion.Auto, Cancellation);
-            while (cluster["n1"].Status.Members.Any(member => !member.Configured.IsVoter))
-            {
-                await Task.Delay(5, Cancellation);
-            }
+            await Eventually.HoldsAsync(
+                $"{id} has a vote",
+                () => cluster["n1"].Status.Members.All(member => member.Configured.IsVoter)
+            );
         }
 
         _ = await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation);
@@ -235,10 +230,7 @@ public sealed class LostDiskTests : IDisposable
 
         await cluster.StartAsync("n1", members: [cluster.Members[0]]);
         await cluster["n1"].WaitForAppliedAsync(written.Index, Cancellation);
-        while (cluster["n1"].Status.RebuildReason is not null)
-        {
-            await Task.Delay(5, Cancellation);
-        }
+        await Eventually.HoldsAsync("it is rebuilt", () => cluster["n1"].Status.RebuildReason is null);
 
         Assert.Equal(["n1", "n2", "n3"], cluster["n1"].Status.Members.Select(member => member.Member.Id));
     }

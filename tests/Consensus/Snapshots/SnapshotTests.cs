@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
 
@@ -14,7 +15,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Follower_behind_the_leaders_log_gets_a_snapshot_and_then_the_log()
     {
-        await using var cluster = await TestCluster.StartAsync(3, Often);
+        await using var cluster = await StartAsync(3, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
@@ -31,7 +32,7 @@ public sealed class SnapshotTests
     public async Task Leader_keeps_no_copy_that_a_follower_has_no_room_for()
     {
         var measures = new ConsensusMeasures();
-        await using var cluster = await TestCluster.StartAsync(3, one => Often(one) with { Measures = measures });
+        await using var cluster = await StartAsync(3, one => Often(one) with { Measures = measures });
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
@@ -42,9 +43,15 @@ public sealed class SnapshotTests
             with: one => one with { DiskSpace = () => new DiskSpace(1 << 30, 0, 0, 0, IsLow: false) }
         );
 
-        await UntilAsync(() => SnapshotOf(cluster[late], late) is { Sent: 0 }, "the follower waits for a snapshot");
+        await Eventually.HoldsAsync(
+            "the follower waits for a snapshot",
+            () => SnapshotOf(cluster[late], late) is { Sent: 0 }
+        );
         var broken = measures.SnapshotsInterrupted.Count;
-        await UntilAsync(() => measures.SnapshotsInterrupted.Count > broken || Copies().Length == 0, "it is refused");
+        await Eventually.HoldsAsync(
+            "it is refused",
+            () => measures.SnapshotsInterrupted.Count > broken || Copies().Length == 0
+        );
         Assert.Empty(Copies());
 
         string[] Copies() => Directory.GetDirectories(cluster.FolderOf(leader.Status.Self.Id), "copy.*");
@@ -53,7 +60,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Empty_follower_joins_by_a_snapshot_and_keeps_it_over_a_restart()
     {
-        await using var cluster = await TestCluster.StartAsync(3, Often);
+        await using var cluster = await StartAsync(3, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
@@ -74,7 +81,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Two_followers_are_sent_the_rows_at_once_while_writes_go_on()
     {
-        await using var cluster = await TestCluster.StartAsync(5, Often);
+        await using var cluster = await StartAsync(5, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = cluster
             .Members.Where(member => member != leader.Status.Self)
@@ -100,7 +107,7 @@ public sealed class SnapshotTests
     public async Task A_snapshot_on_its_way_acknowledges_nothing_though_two_of_five_are_dead()
     {
         // So slow that the snapshot is certainly still on its way when the writes are judged.
-        await using var cluster = await TestCluster.StartAsync(
+        await using var cluster = await StartAsync(
             5,
             options => Often(options) with { SnapshotBytesPerSecond = 64 << 10, SnapshotBurstBytes = 0 }
         );
@@ -112,14 +119,24 @@ public sealed class SnapshotTests
         await cluster.StopAsync(others[0]);
         var revision = await WriteUntilCutAsync(leader, 1);
         await cluster.StartAsync(others[0]);
-        await UntilAsync(() => SnapshotOf(leader, others[0]) is { Sent: > 0 }, "the snapshot is on its way");
+        await Eventually.HoldsAsync("the snapshot is on its way", () => SnapshotOf(leader, others[0]) is { Sent: > 0 });
         await cluster.StopAsync(others[1]);
         await cluster.StopAsync(others[2]);
 
         // Two nodes of five have it on disk, and a third answers, but has only part of a snapshot.
-        using var expiry = new CancellationTokenSource(TimeSpan.FromSeconds(2));
-        var proposal = await leader.ProposeAsync(TestCluster.Put("undecided", "1"), Durability.Quorum, expiry.Token);
-        Assert.IsType<Proposal.Unknown>(proposal);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        var last = leader.Status.LastIndex;
+        var write = leader.ProposeAsync(TestCluster.Put("undecided", "1"), Durability.Quorum, expiry.Token).AsTask();
+        await Eventually.HoldsAsync(
+            "the remaining follower has the entry",
+            () =>
+                write.IsCompleted
+                || leader.Status.Members.Single(member => member.Member.Id == others[3]).MatchIndex > last
+        );
+
+        // The limit starts only now, so that a stall can't end the write before it is in the log.
+        expiry.CancelAfter(TimeSpan.FromSeconds(2));
+        Assert.IsType<Proposal.Unknown>(await write);
         Assert.NotNull(SnapshotOf(leader, others[0]));
         Assert.Equal(revision, cluster.Rows(leader.Status.Self.Id).Applied.Revision);
         Assert.Equal(Role.Leader, leader.Status.Role);
@@ -131,7 +148,7 @@ public sealed class SnapshotTests
     [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {
-        await using var cluster = await TestCluster.StartAsync(
+        await using var cluster = await StartAsync(
             3,
             options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBurstBytes = 0 }
         );
@@ -143,11 +160,14 @@ public sealed class SnapshotTests
         await WriteUntilCutAsync(leader, 1);
         var revision = await WriteUntilCutAsync(leader, leader.Status.FirstIndex);
         await cluster.StartAsync(late);
-        await UntilAsync(() => Files(cluster, late) > 0, "a whole file of the snapshot is there");
+        await Eventually.HoldsAsync("a whole file of the snapshot is there", () => Files(cluster, late) > 0);
         await cluster.StopAsync(late);
         var whole = Files(cluster, late);
         await cluster.StartAsync(late);
-        await UntilAsync(() => SnapshotOf(leader, late) is { Sent: > 0 }, "the snapshot is on its way again");
+        await Eventually.HoldsAsync(
+            "the snapshot is on its way again",
+            () => SnapshotOf(leader, late) is { Sent: > 0 }
+        );
         Assert.True(Files(cluster, late) >= whole, "what was whole before the break is kept");
         await cluster[late].WaitForRevisionAsync(revision, Cancellation);
         await AssertEqualAsync(cluster, revision);
@@ -156,7 +176,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Log_damaged_before_its_end_is_set_aside_and_the_node_is_rebuilt()
     {
-        await using var cluster = await TestCluster.StartAsync(3);
+        await using var cluster = await StartAsync(3);
         var (leader, hurt, revision) = await StopOneThatHasAllAsync(cluster);
         FlipByte(Path.Combine(cluster.FolderOf(hurt), "log", "0000000000000001.log"), 5000);
         await cluster.StartAsync(hurt);
@@ -166,7 +186,7 @@ public sealed class SnapshotTests
             StringComparison.Ordinal
         );
         Assert.True(cluster[hurt].Leadership.IsRebuilding);
-        await UntilAsync(() => !cluster[hurt].Leadership.IsRebuilding, "it is rebuilt");
+        await Eventually.HoldsAsync("it is rebuilt", () => !cluster[hurt].Leadership.IsRebuilding);
         await AssertEqualAsync(cluster, revision);
         Assert.Single(Directory.GetDirectories(cluster.FolderOf(hurt), "damaged.*"));
 
@@ -179,18 +199,18 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Damaged_rows_are_rebuilt_from_the_others()
     {
-        await using var cluster = await TestCluster.StartAsync(3);
+        await using var cluster = await StartAsync(3);
         var (_, hurt, revision) = await StopOneThatHasAllAsync(cluster);
         FlipByte(Directory.GetFiles(Path.Combine(cluster.FolderOf(hurt), "store"), "MANIFEST-*").Single(), 20);
         await cluster.StartAsync(hurt);
-        await UntilAsync(() => !cluster[hurt].Leadership.IsRebuilding, "it is rebuilt");
+        await Eventually.HoldsAsync("it is rebuilt", () => !cluster[hurt].Leadership.IsRebuilding);
         await AssertEqualAsync(cluster, revision);
     }
 
     [Fact, Long]
     public async Task A_node_that_is_being_rebuilt_gives_no_vote()
     {
-        await using var cluster = await TestCluster.StartAsync(3);
+        await using var cluster = await StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);
         var leaderId = leader.Status.Self.Id;
         var others = cluster.Members.Where(member => member.Id != leaderId).Select(member => member.Id).ToArray();
@@ -201,6 +221,9 @@ public sealed class SnapshotTests
         await cluster.StopAsync(others[0]);
         await cluster.StopAsync(leaderId);
         FlipByte(Path.Combine(cluster.FolderOf(others[0]), "log", "0000000000000001.log"), 5000);
+
+        // From here on the nodes stand for election by timeout.
+        cluster.Tune = options => options;
         await cluster.StartAsync(others[0]);
         await cluster.StartAsync(others[1]);
 
@@ -212,7 +235,7 @@ public sealed class SnapshotTests
         await cluster.StartAsync(leaderId);
         var next = await cluster.LeaderAsync(Cancellation);
         await next.WaitForRevisionAsync(revision, Cancellation);
-        await UntilAsync(() => !cluster[others[0]].Leadership.IsRebuilding, "it is rebuilt");
+        await Eventually.HoldsAsync("it is rebuilt", () => !cluster[others[0]].Leadership.IsRebuilding);
         await AssertEqualAsync(cluster, revision);
     }
 
@@ -224,6 +247,20 @@ public sealed class SnapshotTests
         await cluster.StopAsync("n1");
         FlipByte(Path.Combine(cluster.FolderOf("n1"), "log", "0000000000000001.log"), 5000);
         await Assert.ThrowsAsync<RaftCluster.Node.Consensus.Log.LogFailedException>(() => cluster.StartAsync("n1"));
+    }
+
+    /// <summary>
+    /// Starts a cluster that keeps its first leader, even if the machine stands still. The tests write to that node,
+    /// and watch the snapshots that it sends.
+    /// </summary>
+    private static async Task<TestCluster> StartAsync(int nodes, Func<ConsensusOptions, ConsensusOptions>? tune = null)
+    {
+        var cluster = await TestCluster.StartAsync(
+            nodes,
+            options => (tune?.Invoke(options) ?? options) with { ElectionTimeout = TimeSpan.FromMinutes(30) }
+        );
+        await cluster.ElectFirstAsync("n1", Cancellation);
+        return cluster;
     }
 
     /// <summary>Writes, and stops a follower that has everything.</summary>
@@ -266,7 +303,7 @@ public sealed class SnapshotTests
     {
         // Four segments, however fast the machine is: the size of a snapshot decides how long its transfer takes.
         var revision = await WriteAsync(leader, 16, 0, 256 << 10);
-        await UntilAsync(() => leader.Status.FirstIndex > first, "the log is cut");
+        await Eventually.HoldsAsync("the log is cut", () => leader.Status.FirstIndex > first);
         return revision;
     }
 
@@ -301,17 +338,6 @@ public sealed class SnapshotTests
         var bytes = File.ReadAllBytes(path);
         bytes[offset] ^= 0x10;
         File.WriteAllBytes(path, bytes);
-    }
-
-    private static async Task UntilAsync(Func<bool> condition, string what)
-    {
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
-        expiry.CancelAfter(TimeSpan.FromSeconds(60));
-        while (!condition())
-        {
-            Assert.False(expiry.IsCancellationRequested, $"not in time: {what}");
-            await Task.Delay(5, CancellationToken.None);
-        }
     }
 
     private sealed record SnapshotProgressSeen(long Sent);

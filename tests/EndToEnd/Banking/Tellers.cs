@@ -11,8 +11,6 @@ namespace RaftCluster.Tests.EndToEnd.Banking;
 /// </summary>
 internal sealed class Tellers(TestCluster cluster) : Crowd
 {
-    private static readonly TimeSpan SettleBound = TimeSpan.FromSeconds(90);
-
     private readonly ConcurrentQueue<Settled> _settled = [];
     private int _done;
 
@@ -126,7 +124,6 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
     private Task<Settled> SettleAsync(Transfer transfer, int first) =>
         Eventually.HasAsync(
             $"the transfer {transfer.Id} is settled",
-            SettleBound,
             async () =>
             {
                 try

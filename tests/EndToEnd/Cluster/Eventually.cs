@@ -3,30 +3,27 @@ using System.Diagnostics;
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
 /// <summary>
-/// Waits for what another process does: asks again until it is so, within a bound that is only ever reached by a fault.
+/// Waits for a condition that nothing signals, such as the state of another process, by asking again and again.
 /// </summary>
 internal static class Eventually
 {
-    /// <summary>
-    /// No bound is shorter, whatever the caller thinks of this machine: a good one takes none of it, and a busy one may
-    /// take much.
-    /// </summary>
-    private static readonly TimeSpan Least = TimeSpan.FromMinutes(4);
+    /// <summary>How long a wait of a test may take. Only a fault reaches it, also on a busy machine.</summary>
+    public static readonly TimeSpan Limit = TimeSpan.FromMinutes(4);
 
     /// <summary>Asks until there is an answer.</summary>
     /// <param name="what">What is waited for: the message when it does not come.</param>
-    /// <param name="within">The bound.</param>
     /// <param name="ask">The answer; null for not yet.</param>
     /// <param name="otherwise">Says what is there instead, for the message.</param>
+    /// <param name="limit">Replaces <see cref="Limit"/>, for work that takes minutes even on a quiet machine.</param>
     public static async Task<T> HasAsync<T>(
         string what,
-        TimeSpan within,
         Func<Task<T?>> ask,
-        Func<string>? otherwise = null
+        Func<string>? otherwise = null,
+        TimeSpan? limit = null
     )
         where T : class
     {
-        within = within < Least ? Least : within;
+        limit ??= Limit;
         var begun = Stopwatch.GetTimestamp();
         while (true)
         {
@@ -35,11 +32,10 @@ internal static class Eventually
                 return answer;
             }
 
-            if (Stopwatch.GetElapsedTime(begun) > within)
+            if (Stopwatch.GetElapsedTime(begun) > limit)
             {
-                Assert.Fail(
-                    $"not within {within.TotalSeconds} s: {what}{(otherwise is null ? "" : $"; instead: {otherwise()}")}"
-                );
+                var instead = otherwise is null ? "" : $"; instead: {otherwise()}";
+                Assert.Fail($"not within {limit.Value.TotalSeconds} s: {what}{instead}");
             }
 
             // A long wait asks less often: each answer takes the processor from what is waited for.
@@ -49,10 +45,13 @@ internal static class Eventually
     }
 
     /// <summary>Asks until it is so.</summary>
-    public static Task HoldsAsync(string what, TimeSpan within, Func<Task<bool>> ask, Func<string>? otherwise = null) =>
-        HasAsync(what, within, async () => await ask() ? "so" : null, otherwise);
+    public static Task HoldsAsync(
+        string what,
+        Func<Task<bool>> ask,
+        Func<string>? otherwise = null,
+        TimeSpan? limit = null
+    ) => HasAsync(what, async () => await ask() ? "so" : null, otherwise, limit);
 
     /// <summary>Looks until it is so.</summary>
-    public static Task HoldsAsync(string what, Func<bool> isSo) =>
-        HoldsAsync(what, Least, () => Task.FromResult(isSo()));
+    public static Task HoldsAsync(string what, Func<bool> isSo) => HoldsAsync(what, () => Task.FromResult(isSo()));
 }

@@ -140,7 +140,6 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     public Task SaysAsync(string what) =>
         Eventually.HoldsAsync(
             $"{Id} writes '{what}'",
-            TestCluster.StartBound,
             () => Task.FromResult(_log.Tail(int.MaxValue).Contains(what, StringComparison.Ordinal)),
             () => _log.Tail(50)
         );

@@ -30,7 +30,6 @@ internal static class Readiness
         var last = "nothing";
         return Eventually.HoldsAsync(
             $"{node.Id} answers {path} with 200",
-            TestCluster.StartBound,
             async () =>
             {
                 if (!node.IsUp)

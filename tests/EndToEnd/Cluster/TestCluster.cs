@@ -107,7 +107,6 @@ internal sealed class TestCluster : IAsyncDisposable
     public static Task RemoveMemberAsync(NodeClient through, string id) =>
         Eventually.HoldsAsync(
             $"{id} is no member",
-            StartBound,
             async () =>
                 (await through.SendAsync(HttpMethod.Delete, $"/v1/members/{id}", body: null)).Status is 200 or 404
         );
@@ -183,7 +182,6 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task<NodeProcess> LeaderAsync() =>
         Eventually.HasAsync(
             "a leader that a majority knows",
-            StartBound,
             async () =>
             {
                 var views = new List<View>();
@@ -212,12 +210,11 @@ internal sealed class TestCluster : IAsyncDisposable
     /// there.
     /// </summary>
     /// <returns>The revision.</returns>
-    public async Task<long> SameStateAsync(long least, TimeSpan within)
+    public async Task<long> SameStateAsync(long least)
     {
         View?[] views = [];
         await Eventually.HoldsAsync(
             $"all nodes at one revision, at least {least}",
-            within,
             async () =>
             {
                 views = await Task.WhenAll(Nodes.Select(node => node.ViewAsync()));

@@ -64,7 +64,7 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
     {
         Assert.Equal(3, Json(await RunAsync("member list -w json")).GetProperty("members").GetArrayLength());
         Assert.Equal(3, (await RunAsync("endpoint status")).Count(static letter => letter == '\n'));
-        var common = await Cluster.SameStateAsync(1, TestCluster.StartBound);
+        var common = await Cluster.SameStateAsync(1);
         var hashes = (await RunAsync($"endpoint hashkv --rev={common}"))
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Select(static line => line.Split(", ")[1]);

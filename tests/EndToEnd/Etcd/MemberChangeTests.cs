@@ -94,7 +94,6 @@ public sealed class MemberChangeTests : ClusterTests
 
         await Eventually.HoldsAsync(
             "it has a vote under its own name",
-            TimeSpan.FromMinutes(1),
             async () =>
                 (await client.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members
                     is [_, { Name: "new", IsLearner: false }]
@@ -112,7 +111,6 @@ public sealed class MemberChangeTests : ClusterTests
         EtcdStatus? last = null;
         return Eventually.HoldsAsync(
             $"{change} is answered with {expected}",
-            TimeSpan.FromMinutes(1),
             async () => (last = (await client.AskAsync($"Cluster/Member{change}", request)).Status) == expected,
             () => $"{last}"
         );

@@ -9,8 +9,6 @@ namespace RaftCluster.Tests.EndToEnd.Etcd;
 [Long]
 public sealed class PatroniTests : ClusterTests
 {
-    private static readonly TimeSpan _bound = TimeSpan.FromMinutes(2);
-
     [Fact]
     public async Task Killed_primary_causes_one_promotion_and_a_killed_leader_none()
     {
@@ -22,7 +20,6 @@ public sealed class PatroniTests : ClusterTests
         var replica = primary == one ? other : one;
         await Eventually.HoldsAsync(
             "the replica follows",
-            _bound,
             async () => await replica.StateAsync() is ("replica", "running", 1),
             replica.Tail
         );
@@ -34,13 +31,11 @@ public sealed class PatroniTests : ClusterTests
         await primary.QueryAsync("INSERT INTO written VALUES ('without our leader')");
         await Eventually.HoldsAsync(
             "the replica has the table",
-            _bound,
             async () => await replica.QueryAsync("SELECT to_regclass('written')") == "written",
             replica.Tail
         );
         await Eventually.HoldsAsync(
             "the replica has both rows",
-            _bound,
             async () => await replica.QueryAsync("SELECT count(*) FROM written") == "2"
         );
 
@@ -48,7 +43,6 @@ public sealed class PatroniTests : ClusterTests
         // A promotion begins a new timeline: there was none before, when our leader was killed.
         await Eventually.HoldsAsync(
             "the replica is promoted",
-            _bound,
             async () => await replica.StateAsync() is ("master" or "primary", "running", 2),
             replica.Tail
         );
@@ -62,7 +56,6 @@ public sealed class PatroniTests : ClusterTests
     private static Task<PatroniNode> PrimaryAsync(PatroniNode[] nodes) =>
         Eventually.HasAsync(
             "PostgreSQL has a primary",
-            _bound,
             async () =>
             {
                 foreach (var node in nodes)
@@ -209,7 +202,6 @@ internal sealed class PatroniNode : IAsyncDisposable
         _http.Dispose();
         await Eventually.HoldsAsync(
             "its folder is gone",
-            TimeSpan.FromMinutes(1),
             () =>
             {
                 try

@@ -188,7 +188,6 @@ internal sealed class ControlPlane : IAsyncDisposable
     public Task UntilAsync(string what, Func<Task<bool>> holds) =>
         Eventually.HoldsAsync(
             what,
-            Bound,
             async () =>
             {
                 if (_running.FirstOrDefault(program => program.Value.HasExited).Key is { } ended)

@@ -59,7 +59,6 @@ internal sealed class ExternalStore : IAsyncDisposable
     public Task ReadyAsync() =>
         Eventually.HoldsAsync(
             "three voters are healthy",
-            ControlPlane.Bound,
             async () =>
                 (
                     await Task.WhenAll(
@@ -82,7 +81,6 @@ internal sealed class ExternalStore : IAsyncDisposable
         NodeProcess? leader = null;
         await Eventually.HoldsAsync(
             "a node leads",
-            ControlPlane.Bound,
             async () =>
             {
                 foreach (var node in _nodes)

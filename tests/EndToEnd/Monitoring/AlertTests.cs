@@ -39,7 +39,6 @@ public sealed class AlertTests : PrometheusTests
         // Prometheus sees a change only where a scrape comes before the next one.
         await Eventually.HoldsAsync(
             "so many changes are told",
-            TestCluster.StartBound,
             async () =>
             {
                 var now = await Cluster.LeaderAsync();

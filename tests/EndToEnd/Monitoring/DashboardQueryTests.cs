@@ -48,7 +48,6 @@ public sealed class DashboardQueryTests : PrometheusTests
             var without = new List<DashboardQuery>();
             await Eventually.HoldsAsync(
                 "every query has a result, but for those that can't",
-                TimeSpan.FromMinutes(3),
                 async () =>
                 {
                     without = [];

@@ -14,8 +14,6 @@ namespace RaftCluster.Tests.EndToEnd.Monitoring;
 /// </summary>
 internal sealed partial class PrometheusServer : IAsyncDisposable
 {
-    private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
-
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raft-prometheus-");
     private readonly HttpClient _http = new();
     private readonly Process _process;
@@ -83,7 +81,6 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
         var server = new PrometheusServer(nodes);
         await Eventually.HoldsAsync(
             "Prometheus has scraped every node",
-            _bound,
             async () => (await server.QueryAsync("sum(up)")) is [{ Value: var up }] && up == nodes.Count,
             () => server._process.HasExited ? server._said.Result : "it has not"
         );
@@ -139,7 +136,6 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
         string[] firing = [];
         await Eventually.HoldsAsync(
             $"{string.Join(", ", alerts)} fire",
-            _bound,
             async () => alerts.Except(firing = await FiringAsync()).ToArray() is [],
             () => $"these fire: {string.Join(", ", firing)}"
         );
@@ -153,7 +149,6 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
         string[] firing = [];
         await Eventually.HoldsAsync(
             "the alerts clear",
-            _bound,
             async () =>
                 (firing = await FiringAsync())
                     .Except(but)

@@ -40,7 +40,6 @@ public sealed class SampleServiceTests
         await service.ShowsAsync("/", "Welcome");
         await Eventually.HoldsAsync(
             "the report",
-            TimeSpan.Zero,
             async () =>
                 (await client.GetAsync("shop/report", cancellation: Cancellation)).Row?.Text.Split(' ')[0] == "12"
         );
@@ -133,7 +132,6 @@ public sealed class SampleServiceTests
         internal Task ShowsAsync(string path, string text) =>
             Eventually.HoldsAsync(
                 text,
-                TimeSpan.Zero,
                 async () =>
                 {
                     try

@@ -30,7 +30,6 @@ public sealed class OidcProviderTests
         // A node gives up a fetch after five seconds, which a stalled machine may take. Each definition fetches again.
         var created = await Eventually.HasAsync(
             "the provider responds in time",
-            TimeSpan.Zero,
             async () =>
             {
                 var run = (await cluster.RaftctlAsync(Admin, "issuer", "create", "shop", "--file", file)).Succeeds();
@@ -115,7 +114,6 @@ public sealed class OidcProviderTests
         var tasks = laptop.Table("tasks", DeviceJson.Default.Job);
         await Eventually.HoldsAsync(
             "the other replica has every write",
-            TimeSpan.Zero,
             async () => await tasks.ListAsync(Cancellation).CountAsync(Cancellation) == written
         );
         Assert.Empty(await phone.RefusedAsync(Cancellation));
@@ -128,7 +126,6 @@ public sealed class OidcProviderTests
             var jwt = await provider.SignInAsync("ada", Cancellation);
             await Eventually.HoldsAsync(
                 "a JWT has expired",
-                TimeSpan.Zero,
                 async () =>
                 {
                     var table = phone.Table("tasks", DeviceJson.Default.Job);

@@ -124,7 +124,6 @@ public sealed class SecureClusterTests : IAsyncLifetime
         // Only the leader knows the members' logs, and the client may not know the leader's address yet.
         var leader = await Eventually.HasAsync(
             "the leader's status",
-            TestCluster.StartBound,
             async () =>
                 Array.Find(await Task.WhenAll(_nodes.Take(2).Select(StatusOfAsync)), one => one.Role == "leader")
         );
@@ -210,7 +209,6 @@ public sealed class SecureClusterTests : IAsyncLifetime
     private static Task KnownAtHttpsAsync(RaftClusterClient admin) =>
         Eventually.HoldsAsync(
             "the members are known at https",
-            TestCluster.StartBound,
             async () => (await admin.GetStatusAsync(Cancellation)).Members.All(member => member.Url!.Scheme == "https")
         );
 
@@ -347,7 +345,6 @@ public sealed class SecureClusterTests : IAsyncLifetime
     private Task ReadyAsync(RaftClusterClient client) =>
         Eventually.HoldsAsync(
             "all nodes are ready",
-            TestCluster.StartBound,
             async () =>
             {
                 foreach (var node in _nodes)

@@ -45,7 +45,6 @@ internal sealed class Collector : IAsyncDisposable
     public Task<CollectedSpan[]> HasAsync(string trace, int count) =>
         Eventually.HasAsync(
             $"{count} spans of {trace}",
-            TimeSpan.FromSeconds(30),
             () =>
                 Task.FromResult(
                     _spans.Where(span => span.Trace == trace).ToArray() is var spans && spans.Length >= count

@@ -226,7 +226,6 @@ public sealed class TracingTests
 
         await Eventually.HoldsAsync(
             "the log says so",
-            TimeSpan.FromSeconds(30),
             () =>
                 Task.FromResult(
                     node.Log.Errors.Any(line => line.Contains("traces can't be sent to", StringComparison.Ordinal))
@@ -300,7 +299,6 @@ public sealed class TracingTests
     private static Task LogsHaveAsync(NodeProcess node, string trace) =>
         Eventually.HoldsAsync(
             $"a line of {node.Id} has {trace}",
-            TimeSpan.FromSeconds(10),
             () =>
                 Task.FromResult(
                     node.Log.Errors.Any(line =>
@@ -317,7 +315,6 @@ public sealed class TracingTests
     private static Task<List<JsonElement>> LinesAsync(NodeProcess node, string trace) =>
         Eventually.HasAsync(
             $"{node.Id} has an outcome of {trace}",
-            TimeSpan.FromSeconds(10),
             () =>
                 Task.FromResult(
                     Audit(node)

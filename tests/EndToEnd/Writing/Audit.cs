@@ -7,7 +7,6 @@ namespace RaftCluster.Tests.EndToEnd.Writing;
 internal static class Audit
 {
     private const int Sample = 300;
-    private static readonly TimeSpan CatchUpBound = TimeSpan.FromSeconds(120);
 
     /// <summary>
     /// Every acknowledged write is there, once, with the revision it was acknowledged with; a refused one is not; an
@@ -24,7 +23,7 @@ internal static class Audit
         Assert.NotEmpty(acknowledged);
         Assert.Equal(acknowledged.Count, acknowledged.Select(done => done.Revision).Distinct().Count());
 
-        var revision = await cluster.SameStateAsync(ledger.Newest.Revision, CatchUpBound);
+        var revision = await cluster.SameStateAsync(ledger.Newest.Revision);
         var copies = new List<Dictionary<string, Row>>();
         foreach (var node in cluster.Nodes)
         {

@@ -20,8 +20,6 @@ internal sealed class Writers : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromMilliseconds(20);
 
-    private static readonly TimeSpan ProgressBound = TimeSpan.FromSeconds(60);
-
     private readonly TestCluster _cluster;
     private readonly string _prefix;
     private readonly CancellationTokenSource _end = new();
@@ -56,7 +54,6 @@ internal sealed class Writers : IAsyncDisposable
         Volatile.Write(ref _wanted, wanted);
         return Eventually.HoldsAsync(
             $"{more} more acknowledged writes",
-            ProgressBound,
             () => Task.FromResult(Ledger.Acknowledged >= wanted),
             Ledger.ToString
         );

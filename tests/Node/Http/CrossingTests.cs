@@ -48,7 +48,7 @@ public sealed class CrossingTests
         await ShareAsync(Shared, eu, us);
         await us.SeesAsync("a", """{"n":1}""");
         await eu.WriteAsync("PUT", Table, """{"sites":[]}""");
-        await UntilAsync(async () => !(await us.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        await us.IsUnsharedAsync();
 
         Assert.Equal("""{"n":1}""", (await eu.GetAsync($"{Rows}/a")).Text);
         Assert.Equal("""{"n":1}""", (await us.GetAsync($"{Rows}/a")).Text);
@@ -275,7 +275,7 @@ public sealed class CrossingTests
             volume
         );
         await us.GetAsync("/v1/sites");
-        await UntilAsync(() => Task.FromResult(us.RowsOf(SystemTables.Sites).Count > 0));
+        await us.WhenRowsAsync("the site has its name", () => us.RowsOf(SystemTables.Sites).Count > 0);
         await ShareAsync(Shared, eu, us);
         await us.SetAsync("a", "{}");
         await eu.SeesAsync("a", "{}");

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Space;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -127,13 +128,13 @@ public sealed class DiskFullTests
         var body = $$"""{"then":[{{string.Join(',', operations)}}]}""";
 
         volume.Free = 30 << 20;
-        await UntilAsync(() => node.Space!.Current.Free == volume.Free);
+        await Eventually.HoldsAsync("the disk is measured", () => node.Space!.Current.Free == volume.Free);
         var refused = await node.SendAsync("POST", "/v1/txn", body);
         Assert.Equal((507, "disk-full", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Contains("change less at once", refused.Text, StringComparison.Ordinal);
 
         volume.Free = 1 << 30;
-        await UntilAsync(() => node.Space!.Current.Free == volume.Free);
+        await Eventually.HoldsAsync("the disk is measured", () => node.Space!.Current.Free == volume.Free);
         Assert.Equal(200, (await node.SendAsync("POST", "/v1/txn", body)).Status);
     }
 
@@ -146,11 +147,11 @@ public sealed class DiskFullTests
         Assert.Equal(507, (await node.PutAsync("b", "v")).Status);
 
         volume.Free = 5_300;
-        await UntilAsync(() => node.Space!.Current.Free == 5_300);
+        await Eventually.HoldsAsync("the disk is measured", () => node.Space!.Current.Free == 5_300);
         Assert.Equal(507, (await node.PutAsync("b", "v")).Status);
 
         volume.Free = 6_000;
-        await UntilAsync(() => !node.Space!.Current.IsLow);
+        await Eventually.HoldsAsync("the disk is measured", () => !node.Space!.Current.IsLow);
         Assert.Equal(201, (await node.PutAsync("b", "v")).Status);
     }
 
@@ -246,21 +247,15 @@ public sealed class DiskFullTests
     private static Task LowAsync(TestNode node, TestVolume volume, long free)
     {
         volume.Free = free;
-        return UntilAsync(() => node.Space!.Current is { IsLow: true } room && room.Free == free);
+        return Eventually.HoldsAsync(
+            "the disk is measured",
+            () => node.Space!.Current is { IsLow: true } room && room.Free == free
+        );
     }
 
     private static async Task<(int, string)> CodeAsync(Task<Answer> answering)
     {
         var answer = await answering;
         return (answer.Status, answer.Code);
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        while (!condition())
-        {
-            await Task.Delay(1);
-            TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
-        }
     }
 }

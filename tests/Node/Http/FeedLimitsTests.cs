@@ -21,7 +21,7 @@ public sealed class FeedLimitsTests
     {
         await using var node = await TestNode.LeaderAsync();
         using var copy = CopyOf(node, floor: 3, Put("a", "1"), Put("a", "2"), Put("a", "3"), Put("a", "4"));
-        node.Store.SwitchTo(copy.Sub("rows"));
+        node.Consensus.SwitchTo(copy.Sub("rows"));
 
         foreach (
             var (query, header, field) in new[]

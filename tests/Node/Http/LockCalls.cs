@@ -31,7 +31,10 @@ internal static class LockCalls
             $"/v1/locks/{name}?owner={owner}&wait=1h&{more}",
             leaving?.Token ?? TestContext.Current.CancellationToken
         );
-        await UntilAsync(leader, () => Row(leader, name)!.Waiters.Any(waiter => waiter.Owner == owner));
+        await leader.WhenRowsAsync(
+            $"{owner} waits",
+            () => Row(leader, name)!.Waiters.Any(waiter => waiter.Owner == owner)
+        );
         return waiting;
     }
 
@@ -45,21 +48,6 @@ internal static class LockCalls
             await response.Content.ReadAsByteArrayAsync(leaving),
             response.Version
         );
-    }
-
-    public static async Task UntilAsync(TestNode node, Func<bool> isSo)
-    {
-        while (true)
-        {
-            // Looked at first: what happens while the condition is asked is not missed.
-            var seen = node.Store.Applied.Revision;
-            if (isSo())
-            {
-                return;
-            }
-
-            await node.Consensus.WaitForRevisionAsync(seen + 1, TestContext.Current.CancellationToken);
-        }
     }
 
     public static LockRow? Row(TestNode node, string name = "a")

@@ -148,7 +148,7 @@ public sealed class MemoryRoomTests
             "/v1/txn",
             """{"then":[{"op":"put","key":"short","value":"v"},{"op":"get","key":"long"}]}"""
         );
-        await Eventually.HoldsAsync("the transaction is done", () => node.Store.Applied.Revision == 2);
+        await node.WhenRowsAsync("the transaction is done", () => node.Store.Applied.Revision == 2);
         Assert.Equal("v", (await node.GetAsync("/v1/kv/short")).Text);
         Assert.False(write.IsCompleted);
 

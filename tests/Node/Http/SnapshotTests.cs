@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -104,10 +105,7 @@ public sealed class SnapshotTests
             .Range(0, BackupSource.MaxConcurrent)
             .Select(_ => BackupAsync(node, "/v1/snapshot", http2: false))
             .ToList();
-        while (node.Copies.InUse < BackupSource.MaxConcurrent)
-        {
-            await Task.Yield();
-        }
+        await Eventually.HoldsAsync("all copies are taken", () => node.Copies.InUse >= BackupSource.MaxConcurrent);
 
         var refused = await node.GetAsync("/v1/snapshot");
         Assert.Equal((503, "overloaded"), (refused.Status, refused.Code));

@@ -60,7 +60,7 @@ internal sealed partial class TestConsensus
     {
         try
         {
-            await _moved.Task.WaitAsync(limit, time, cancellation);
+            await Changed.Next.WaitAsync(limit, time, cancellation);
         }
         catch (TimeoutException)
         {

@@ -19,8 +19,10 @@ internal sealed partial class TestConsensus(
     private readonly Lock _applying = new();
     private readonly Member _self = self;
     private readonly List<(long Term, byte[] Entry)> _log = [];
-    private TaskCompletionSource _moved = New();
     private LeadershipInfo _leadership = new(Role.Follower, null, 1);
+
+    /// <summary>Is raised after each applied entry, installed snapshot and change of the leader.</summary>
+    public ChangeSignal Changed { get; } = new();
 
     /// <summary>The followers of this node when it leads, and its leader when it does not.</summary>
     public List<TestConsensus> Peers { get; } = [];
@@ -74,7 +76,7 @@ internal sealed partial class TestConsensus(
         set
         {
             _leadership = value;
-            Move();
+            Changed.Raise();
         }
     }
 
@@ -233,7 +235,7 @@ internal sealed partial class TestConsensus(
         lock (_applying)
         {
             store.SwitchTo(folder);
-            Move();
+            Changed.Raise();
         }
     }
 
@@ -243,7 +245,7 @@ internal sealed partial class TestConsensus(
         var begunAt = time.GetTimestamp();
         while (true)
         {
-            var moved = _moved.Task;
+            var moved = Changed.Next;
             var leader =
                 Leadership.Role == Role.Leader ? this : Peers.Find(peer => peer.Leadership.Role == Role.Leader);
             if (!IsCutOff && leader is { IsCutOff: false })
@@ -314,13 +316,11 @@ internal sealed partial class TestConsensus(
         }
     }
 
-    private static TaskCompletionSource New() => new(TaskCreationOptions.RunContinuationsAsynchronously);
-
     private async ValueTask WaitAsync(Func<bool> reached, CancellationToken cancellation)
     {
         while (true)
         {
-            var moved = Volatile.Read(ref _moved).Task;
+            var moved = Changed.Next;
             if (reached())
             {
                 return;
@@ -334,7 +334,7 @@ internal sealed partial class TestConsensus(
     {
         _log.Add((term, entry));
         var outcomes = store.Apply(index, term, entry);
-        Move();
+        Changed.Raise();
         return outcomes;
     }
 
@@ -346,6 +346,4 @@ internal sealed partial class TestConsensus(
             follower.Apply(follower._log.Count + 1, term, entry);
         }
     }
-
-    private void Move() => Interlocked.Exchange(ref _moved, New()).TrySetResult();
 }

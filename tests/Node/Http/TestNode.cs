@@ -248,15 +248,45 @@ internal sealed class TestNode : IAsyncDisposable
 
     public Task<Answer> GetAsync(string target, params string[] headers) => SendAsync("GET", target, null, headers);
 
+    /// <summary>Waits for a condition on the rows of several nodes. See the other overload.</summary>
+    public static Task WhenRowsAsync(string what, IEnumerable<TestNode> nodes, Func<bool> holds) =>
+        ChangeSignal.WhenAsync(
+            what,
+            [.. nodes.Select(static node => node.Consensus.Changed)],
+            () => Task.FromResult(holds())
+        );
+
+    /// <summary>
+    /// Waits for a condition on <see cref="Store"/>, which is checked after each applied entry. A condition that also
+    /// reads the time, a node's memory or a table without a leader needs <see cref="Eventually"/> instead.
+    /// </summary>
+    public Task WhenRowsAsync(string what, Func<bool> holds) => WhenRowsAsync(what, [this], holds);
+
+    /// <summary>
+    /// Waits for the response to a GET, which is repeated after each applied entry. Use it only if the condition
+    /// depends on nothing but this node's <see cref="Store"/>.
+    /// </summary>
+    public Task WhenResponseAsync(string what, string target, Func<Answer, bool> holds)
+    {
+        return ChangeSignal.WhenAsync(
+            what,
+            [Consensus.Changed],
+            async () => holds(await Eventually.HasAsync<Answer>(what, AskAsync))
+        );
+
+        // An overload or a timeout says nothing about the rows, and no entry announces its end.
+        async Task<Answer?> AskAsync()
+        {
+            var answer = await GetAsync(target);
+            return answer.Status is 429 or >= 500 ? null : answer;
+        }
+    }
+
     /// <summary>Waits until a lease has ended. A new leader knows no lease until it has loaded them.</summary>
     public async Task WaitForEndOfLeaseAsync(long lease)
     {
         var cancellation = TestContext.Current.CancellationToken;
-        await Eventually.HoldsAsync(
-            "the leases are loaded",
-            TimeSpan.Zero,
-            () => Leases.LeadsAsync(cancellation).AsTask()
-        );
+        await Eventually.HoldsAsync("the leases are loaded", () => Leases.LeadsAsync(cancellation).AsTask());
         await Leases.WhenEnded(lease).WaitAsync(cancellation);
     }
 

@@ -29,7 +29,7 @@ public sealed class ShortJwtClientTests : SignInFixture
         // A request that is sent after the first step has a JWT that outlasts the second.
         var before = await CountRequestsAsync();
         Advance(TimeSpan.FromSeconds(30));
-        await Eventually.HoldsAsync("a new request", TimeSpan.Zero, async () => await CountRequestsAsync() > before);
+        await Eventually.HoldsAsync("a new request", async () => await CountRequestsAsync() > before);
         Advance(TimeSpan.FromSeconds(30));
         await ExpectAsync(200, "DELETE /v1/locks/job?owner=first");
 
@@ -73,7 +73,6 @@ public sealed class ShortJwtClientTests : SignInFixture
     private Task WaitForQueueAsync(string owner) =>
         Eventually.HoldsAsync(
             $"{owner} waits",
-            TimeSpan.Zero,
             async () => (await SendAsync("GET /v1/locks/job")).Text.Contains($"\"{owner}\"", StringComparison.Ordinal)
         );
 

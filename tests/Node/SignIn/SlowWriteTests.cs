@@ -117,7 +117,7 @@ public sealed class SlowWriteTests : SignInFixture
         using var request = new HttpRequestMessage(method, path) { Content = content };
         request.Headers.Authorization = new("Bearer", caller.Token);
         var sending = Leader.Http.SendAsync(request, Cancellation);
-        await Eventually.HoldsAsync("the request is admitted", TimeSpan.Zero, IsAdmittedAsync);
+        await Eventually.HoldsAsync("the request is admitted", IsAdmittedAsync);
 
         await meanwhile();
         content.Release.SetResult();

@@ -24,7 +24,6 @@ public sealed partial class EveryTaskTests
         var row = $"PUT /v1/tables/long/rows/a {{'v':'{new string('v', 1_000_000)}'}}";
         await Eventually.HoldsAsync(
             "the replicas' log is cut",
-            TimeSpan.Zero,
             async () =>
             {
                 await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => node.SendAsync(row)));

@@ -54,12 +54,7 @@ internal sealed class HostedNode : IAsyncDisposable
         var parts = request.Replace('\'', '"').Split(' ', 3);
         var body = parts.Length > 2 ? Encoding.UTF8.GetBytes(parts[2]) : null;
         Answer? last = null;
-        return Eventually.HasAsync(
-            $"{parts[0]} {parts[1]} at {Self.Id}",
-            TimeSpan.Zero,
-            AskAsync,
-            () => $"{last?.Text}"
-        );
+        return Eventually.HasAsync($"{parts[0]} {parts[1]} at {Self.Id}", AskAsync, () => $"{last?.Text}");
 
         async Task<Answer?> AskAsync()
         {

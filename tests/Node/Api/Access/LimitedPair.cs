@@ -61,7 +61,7 @@ public abstract class LimitedPair : IAsyncLifetime
             .Sum(item => item.GetProperty(figure).GetInt64());
 
     private protected static Task WaitForUsageAsync(GuardedNode node, string figure, Func<long, bool> isSo) =>
-        Eventually.HoldsAsync(figure, TimeSpan.Zero, async () => isSo(await UsageAsync(node, figure)));
+        Eventually.HoldsAsync(figure, async () => isSo(await UsageAsync(node, figure)));
 
     private protected static void AssertLimited(Http.Answer answer, string limit)
     {

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 
@@ -46,14 +47,20 @@ public sealed class BackupSchedulerTests : IDisposable
         );
     }
 
-    private static async Task PassUntilAsync(Clock time, Func<bool> holds)
-    {
-        while (!holds())
-        {
-            time.Waits.Advance(TimeSpan.FromSeconds(5));
-            await Task.Delay(1, TestContext.Current.CancellationToken);
-        }
-    }
+    private static Task PassUntilAsync(Clock time, Func<bool> holds) =>
+        Eventually.HoldsAsync(
+            "the report changes",
+            () =>
+            {
+                if (holds())
+                {
+                    return true;
+                }
+
+                time.Waits.Advance(TimeSpan.FromSeconds(5));
+                return false;
+            }
+        );
 
     /// <summary>The time of day is the system's, and waiting takes as long as it is told to.</summary>
     private sealed class Clock : TimeProvider

@@ -5,6 +5,7 @@ using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 
@@ -369,13 +370,8 @@ public sealed partial class LeaseKeeperTests
         }
 
         /// <summary>Waits until the keeper counts for the term in which this node leads.</summary>
-        public async Task LeadsAsync()
-        {
-            while (Keeper.LoadedTerm != Consensus.LedTerm)
-            {
-                await Task.Yield();
-            }
-        }
+        public Task LeadsAsync() =>
+            Eventually.HoldsAsync("the leases are loaded", () => Keeper.LoadedTerm == Consensus.LedTerm);
 
         public async Task<long> GrantAsync(long id = 0)
         {

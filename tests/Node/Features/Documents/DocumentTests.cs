@@ -89,7 +89,7 @@ public sealed class DocumentTests : IAsyncLifetime
         await editor.EditAsync(Updates.Insert(1, 0));
         await editor.LeaveAsync();
 
-        await Eventually.HoldsAsync("the row", TimeSpan.FromMinutes(1), async () => await CountAsync() == 1);
+        await Eventually.HoldsAsync("the row", async () => await CountAsync() == 1);
         await Eventually.HoldsAsync("no readers", () => _leader.Feeds.Readers + _follower.Feeds.Readers == 0);
         Assert.Equal(0, _leader.Rooms.Editors);
     }
@@ -314,7 +314,7 @@ public sealed class DocumentTests : IAsyncLifetime
         }
 
         await bob.SeeAsync(Updates.Insert(1, 0, typed));
-        await TestSites.UntilAsync(() => Task.FromResult(west.RowsOf("t").Count < FoldScheduler.MinUpdates / 2));
+        await west.WhenRowsAsync("the fold arrives", () => west.RowsOf("t").Count < FoldScheduler.MinUpdates / 2);
         using var later = await TestEditor.OpenAsync(west, "t/plan");
         await later.SeeAsync(Updates.Insert(1, 0, typed));
         await bob.SaveAsync(Updates.Insert(2, 1));

@@ -46,7 +46,7 @@ public sealed class ElectionTests : IAsyncLifetime
         {
             // Without a lease the node makes one.
             var waiting = _node.Http.PostAsJsonAsync("/v3/lock/lock", new { name = Of("jobs") }, _names, expiry.Token);
-            await Eventually.HoldsAsync("it waits", _limit, async () => (await ListAsync()).Length == 2);
+            await Eventually.HoldsAsync("it waits", async () => (await ListAsync()).Length == 2);
             await expiry.CancelAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         }
@@ -54,7 +54,6 @@ public sealed class ElectionTests : IAsyncLifetime
         await KeysAsync("jobs/ff");
         await Eventually.HoldsAsync(
             "one lease is left",
-            _limit,
             async () => (await CallAsync("lease/leases", new { })).GetProperty("leases").GetArrayLength() == 1
         );
     }
@@ -204,11 +203,7 @@ public sealed class ElectionTests : IAsyncLifetime
     }
 
     private Task KeysAsync(params string[] expected) =>
-        Eventually.HoldsAsync(
-            string.Join(" and ", expected),
-            _limit,
-            async () => (await ListAsync()).SequenceEqual(expected)
-        );
+        Eventually.HoldsAsync(string.Join(" and ", expected), async () => (await ListAsync()).SequenceEqual(expected));
 
     private async Task<string[]> ListAsync() =>
         (await CallAsync("kv/range", new { key = "AA==", range_end = "AA==" })).TryGetProperty("kvs", out var rows)

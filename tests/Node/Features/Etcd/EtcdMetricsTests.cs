@@ -56,7 +56,6 @@ public sealed class EtcdMetricsTests
         await stream.DisposeAsync();
         await Eventually.HoldsAsync(
             "nobody watches",
-            TimeSpan.FromMinutes(1),
             async () => (await Scrape.OfAsync(node))["raftcluster_etcd_watches"] == 0
         );
     }

@@ -71,7 +71,6 @@ internal sealed class RealEtcd : IAsyncDisposable
         using var http = new HttpClient();
         await Eventually.HoldsAsync(
             "etcd leads",
-            _bound,
             async () =>
             {
                 try

@@ -4,7 +4,6 @@ using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Space;
 
@@ -126,7 +125,7 @@ public sealed class UpkeepTests
         Assert.False(IsNoted());
 
         _ = await client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("a") });
-        await Eventually.HoldsAsync("it is noted", IsNoted);
+        await node.WhenRowsAsync("it is noted", IsNoted);
         Assert.Equal(1, node.Store.Applied.Revision);
 
         bool IsNoted()

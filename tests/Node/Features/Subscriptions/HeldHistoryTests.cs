@@ -74,11 +74,7 @@ public sealed class HeldHistoryTests
         await node.SubscribeAsync();
         await node.PutAsync("a", "1");
         volume.Free = 1 << 29;
-        await Eventually.HoldsAsync(
-            "a low disk",
-            TimeSpan.FromMinutes(1),
-            () => Task.FromResult(node.Space!.GetRecent().IsLow)
-        );
+        await Eventually.HoldsAsync("a low disk", () => Task.FromResult(node.Space!.GetRecent().IsLow));
 
         await node.ExpectAsync(507, "POST", $"{TestWorker.Path}/replay", """{"from":2}""");
         await node.ExpectAsync(200, "POST", $"{TestWorker.Path}/replay", """{"from":"now"}""");

@@ -147,7 +147,6 @@ public sealed class LargeEventTests
         );
         await Eventually.HoldsAsync(
             "a take that waits",
-            Patience,
             () =>
                 Task.FromResult(
                     keeper.TryFind("s", out var found) && found!.Change(static ledger => ledger.LastClaim) > 0
@@ -159,7 +158,6 @@ public sealed class LargeEventTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         await Eventually.HoldsAsync(
             "the end of the take",
-            Patience,
             async () => (await leader.GetAsync("/metrics")).Text.Contains(TakeThatLeft, StringComparison.Ordinal)
         );
         others.Dispose();
@@ -174,7 +172,7 @@ public sealed class LargeEventTests
         await node.SubscribeAsync("""{"retries":[]}""");
         await node.PutAsync("a", Long);
         await node.FailAsync(await node.TakeAsync());
-        await Eventually.HoldsAsync("a letter", Patience, async () => (await node.StatusAsync()).Text("dead") == "1");
+        await Eventually.HoldsAsync("a letter", async () => (await node.StatusAsync()).Text("dead") == "1");
 
         await TakeAllAsync(others);
         await node.ExpectAsync(503, "GET", $"{TestWorker.Path}/dead");
@@ -192,7 +190,7 @@ public sealed class LargeEventTests
     /// <summary>Waits until every event has given its memory back, and then takes all of it.</summary>
     private static async Task TakeAllAsync(Reservation others)
     {
-        await Eventually.HoldsAsync("an empty pool", Patience, () => Task.FromResult(others.Pool.Used == 0));
+        await Eventually.HoldsAsync("an empty pool", () => Task.FromResult(others.Pool.Used == 0));
         others.Resize(others.Pool.Maximum);
     }
 

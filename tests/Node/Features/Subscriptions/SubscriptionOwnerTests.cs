@@ -160,7 +160,6 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     private Task AwaitAsync(string path, string part) =>
         Eventually.HoldsAsync(
             $"{path} with {part}",
-            TimeSpan.FromMinutes(1),
             async () => (await _node.GetAsync(path, Admin)).Text.Contains(part, StringComparison.Ordinal)
         );
 

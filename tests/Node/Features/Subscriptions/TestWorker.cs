@@ -49,7 +49,6 @@ internal static class TestWorker
     public static Task AwaitStatusAsync(this TestNode node, string member, string value) =>
         EndToEnd.Cluster.Eventually.HoldsAsync(
             $"a status whose {member} is {value}",
-            TimeSpan.FromMinutes(1),
             async () => (await node.StatusAsync()).Text(member) == value
         );
 

@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Client;
 using RaftCluster.Tests.Cli;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http.Forwarding;
 
@@ -157,16 +158,16 @@ public sealed class TimeLeftTests : IAsyncLifetime
 
     private static async Task<T> UntilAsync<T>(Func<Task<T>> read, Func<T, bool> isWhole)
     {
-        for (var tries = 0; ; tries++)
-        {
-            var found = await read();
-            if (isWhole(found))
+        T found = default!;
+        await Eventually.HoldsAsync(
+            "the time that is left is told",
+            async () =>
             {
-                return found;
+                found = await read();
+                return isWhole(found);
             }
-
-            Assert.True(tries < 20, "the time that is left is never told");
-        }
+        );
+        return found;
     }
 
     private async Task<long> RemainingAsync(long lease) =>

@@ -118,7 +118,7 @@ public sealed class LockQueueTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         }
 
-        await UntilAsync(node, () => Waiters(node).Length == 0);
+        await node.WhenRowsAsync("nobody waits", () => Waiters(node).Length == 0);
         Assert.Equal("x", Row(node)!.Holder!.Owner);
     }
 
@@ -171,10 +171,10 @@ public sealed class LockQueueTests
         var next = await WaitingAsync(node, node, "z");
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
-        while (!node.Services.LockVisits.IsGone("a", "y") && Waiters(node).Contains("y"))
-        {
-            await Task.Delay(1, Cancellation);
-        }
+        await Eventually.HoldsAsync(
+            "y is gone",
+            () => node.Services.LockVisits.IsGone("a", "y") || !Waiters(node).Contains("y")
+        );
 
         var released = await node.SendAsync("DELETE", "/v1/locks/a?owner=x");
 
@@ -199,7 +199,7 @@ public sealed class LockQueueTests
         var given = await WaitingAsync(node, node, "w", leaving: other, name: "b");
         await other.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => given);
-        await UntilAsync(node, () => Row(node, "b")!.Waiters.IsEmpty);
+        await node.WhenRowsAsync("nobody waits for b", () => Row(node, "b")!.Waiters.IsEmpty);
 
         Assert.Equal(["y", "z"], Waiters(node));
         await node.SendAsync("DELETE", "/v1/locks/a?owner=x");

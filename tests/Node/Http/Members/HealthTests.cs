@@ -47,7 +47,7 @@ public sealed class HealthTests
         await using var follower = await TestNode.StartAsync(members[1], members);
         follower.Consensus.Follow(elsewhere.Consensus, members[0]);
 
-        await Eventually.HoldsAsync("it warns", () => follower.Logged.Lines.Count > 0);
+        await follower.Logged.WhenLoggedAsync();
         var (status, text) = await TextAsync(follower, "/readyz");
         Assert.Equal(503, status);
         Assert.StartsWith("[-]leader: it can't connect to the HTTP port of the leader", text, StringComparison.Ordinal);
@@ -143,7 +143,6 @@ public sealed class HealthTests
         node.NotWritable = "disk full";
         await Eventually.HoldsAsync(
             "the disk is tried again",
-            TimeSpan.Zero,
             async () => (await node.GetAsync("/readyz?leaderless")).Status == 503
         );
     }

@@ -201,7 +201,6 @@ public sealed partial class SeriesTests
         );
         await Eventually.HoldsAsync(
             "a link that waits",
-            TimeSpan.FromMinutes(1),
             async () =>
                 (await node.GetAsync("/metrics")).Text.Contains("raftcluster_site_waiting{", StringComparison.Ordinal)
         );

@@ -7,10 +7,19 @@ namespace RaftCluster.Tests.Node.Platform.Security;
 internal sealed class LogLines : ILogger
 {
     private readonly ConcurrentQueue<string> _lines = new();
+    private readonly ChangeSignal _logged = new();
 
     public List<string> Lines => [.. _lines];
 
     public void Clear() => _lines.Clear();
+
+    /// <summary>Waits until there is a warning with these words; without words, until there is any.</summary>
+    public Task WhenLoggedAsync(string words = "") =>
+        ChangeSignal.WhenAsync(
+            $"a warning with '{words}'",
+            [_logged],
+            () => Task.FromResult(_lines.Any(line => line.Contains(words, StringComparison.Ordinal)))
+        );
 
     /// <summary>
     /// Gives the warnings of every category to this logger. It takes no other level, so that a node makes no trace ids
@@ -34,6 +43,7 @@ internal sealed class LogLines : ILogger
         if (IsEnabled(logLevel))
         {
             _lines.Enqueue(formatter(state, exception));
+            _logged.Raise();
         }
     }
 

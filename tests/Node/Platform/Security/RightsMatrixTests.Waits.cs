@@ -106,7 +106,6 @@ public sealed partial class RightsMatrixTests
         var byHttp = node.SendAsync("PUT /v1/locks/app/job?ttl=1h&owner=next&wait=10m", token);
         await Eventually.HoldsAsync(
             "both wait",
-            TimeSpan.Zero,
             async () =>
                 node.Node.Services.LockQueue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2
         );

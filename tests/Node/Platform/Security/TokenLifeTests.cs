@@ -15,7 +15,7 @@ public sealed class TokenLifeTests
         var token = await node.MakeTokenAsync("t", "{'role':'write'}");
         await node.DoAsync("PUT /v1/locks/job?owner=first&ttl=1h");
         var waiting = node.SendAsync("PUT /v1/locks/job?owner=second&ttl=1h&wait=60s", token);
-        await Eventually.HoldsAsync(
+        await node.Node.WhenRowsAsync(
             "it waits",
             () => node.Node.Services.LockQueue.Read("job").Row?.Waiters.Length == 1
         );
@@ -35,7 +35,7 @@ public sealed class TokenLifeTests
         var request = $"POST /v3/lock/lock {{'name':'{Base64("job")}'}}";
         var key = (await node.DoAsync(request)).Json.GetProperty("key").GetString();
         var waiting = node.SendAsync(request, token);
-        await Eventually.HoldsAsync("it waits", TimeSpan.Zero, async () => await CountClaimsAsync() == 2);
+        await Eventually.HoldsAsync("it waits", async () => await CountClaimsAsync() == 2);
 
         await node.DoAsync("DELETE /v1/tokens/t");
         await node.DoAsync($"POST /v3/lock/unlock {{'key':'{key}'}}");

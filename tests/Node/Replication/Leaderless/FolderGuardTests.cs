@@ -135,7 +135,6 @@ public sealed class FolderGuardTests
         await RecoverAsync(copies, copies[1].Store.Applied.Revision + fork, 1, 2, 3);
         await Eventually.HoldsAsync(
             "all count",
-            TimeSpan.Zero,
             async () =>
                 await copies[2].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
                 && await copies[3].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
@@ -167,7 +166,6 @@ public sealed class FolderGuardTests
         await AwaitAdoptionAsync(copies);
         await Eventually.HoldsAsync(
             "n1 serves n2",
-            TimeSpan.Zero,
             async () => await copies[2].GetAsync("early", _all) is RowOutcome.Found
         );
 
@@ -184,7 +182,6 @@ public sealed class FolderGuardTests
         await RecoverAsync(copies, copies[1].Table.Created, 1, 2);
         await Eventually.HoldsAsync(
             "the row is deleted",
-            TimeSpan.Zero,
             async () => await copies[1].DeleteAsync("gone", _all) is RowOutcome.Removed or RowOutcome.Absent
         );
         await copies.ForgetAsync();
@@ -298,7 +295,6 @@ public sealed class FolderGuardTests
         {
             await Eventually.HoldsAsync(
                 "its folder counts",
-                TimeSpan.Zero,
                 async () => await node.GetAsync("other", _alone) is not RowOutcome.FormerHistory
             );
         }

@@ -21,7 +21,6 @@ public sealed class LeavingTests
 
         await Eventually.HoldsAsync(
             "the refusal names n3",
-            TimeSpan.Zero,
             async () =>
                 await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token) is { } wait
                 && wait.Why.Contains(cause, StringComparison.Ordinal)
@@ -30,7 +29,6 @@ public sealed class LeavingTests
         // Any node tells it, and not only the leader.
         await Eventually.HoldsAsync(
             "the report names n3",
-            TimeSpan.Zero,
             async () =>
                 await cluster[2].Node.Placement.ReportAsync(cluster[2].Table, Token) is { WaitsFor: ["n3"] } report
                 && report.Warnings.Any(warning => warning.StartsWith(cause, StringComparison.Ordinal))

@@ -35,7 +35,6 @@ public sealed class ManyTablesTests
         // The clock moves in each attempt, because a first comparison may still be running.
         await Eventually.HoldsAsync(
             "all owners have the row",
-            TimeSpan.Zero,
             () =>
             {
                 cluster[2].Time.Passed += TimeSpan.FromHours(1);
@@ -121,7 +120,6 @@ public sealed class ManyTablesTests
         var owner = cluster.HoldersOf("model")[0];
         await Eventually.HoldsAsync(
             "a record is written",
-            TimeSpan.Zero,
             async () => await owner.PutAsync("model", "1", new RowOptions(W: RowOptions.All)) is RowOutcome.Written
         );
         var record = owner.Node.Local.Open().Find(Partitions.StorageKeyOf(owner.Table, "model"u8));

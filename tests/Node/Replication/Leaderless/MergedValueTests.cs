@@ -1,6 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Replicas;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 
@@ -191,10 +192,10 @@ public sealed class MergedValueTests
         Assert.IsType<RowOutcome.BehindContext>(await copies[2].PutAsync("a", Row(9), _alone, context: context));
 
         copies[2].IsAway = false;
-        while (await copies[2].PutAsync("a", Row(9), _alone, context: context) is RowOutcome.BehindContext)
-        {
-            await Task.Delay(10, TestContext.Current.CancellationToken);
-        }
+        await Eventually.HoldsAsync(
+            "n2 has caught up with the context",
+            async () => await copies[2].PutAsync("a", Row(9), _alone, context: context) is not RowOutcome.BehindContext
+        );
 
         Assert.Equal(Row(9), await copies[1].ValueAsync("a", _all));
     }

@@ -119,11 +119,9 @@ public sealed class RepeatedWriteTests
         await AttemptAsync(copies[2], Mine, ageMs: 1);
         await AttemptAsync(copies[3], Mine, ageMs: 2, w: 1);
 
-        await Eventually.HoldsAsync("it warns", () => HasWarned(copies[3]));
-        Assert.False(HasWarned(copies[2]));
-
-        static bool HasWarned(TestHolder node) =>
-            node.Logged.Lines.Any(line => line.Contains("n1 can't be notified of the retry", StringComparison.Ordinal));
+        const string Warning = "n1 can't be notified of the retry";
+        await copies[3].Logged.WhenLoggedAsync(Warning);
+        Assert.DoesNotContain(copies[2].Logged.Lines, line => line.Contains(Warning, StringComparison.Ordinal));
     }
 
     [Fact]

@@ -363,7 +363,6 @@ public sealed class SpaceReclaimerTests
         copies[3].IsAway = false;
         await Eventually.HoldsAsync(
             "the row is back",
-            TimeSpan.Zero,
             async () => await copies[1].ValueAsync("42", All) == """{"a":1}"""
         );
     }

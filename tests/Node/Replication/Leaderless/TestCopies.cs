@@ -336,7 +336,6 @@ internal sealed class TestHolder : IAsyncDisposable
     public Task HasAsync(string key, string? value) =>
         Eventually.HoldsAsync(
             $"{_name} shows {value ?? "nothing"} for {key}",
-            TimeSpan.Zero,
             async () => await ValueAsync(key, new RowOptions(R: 1)) == value
         );
 
@@ -362,7 +361,6 @@ internal sealed class TestHolder : IAsyncDisposable
         var timesGone = 0;
         return Eventually.HoldsAsync(
             "the tombstones are gone",
-            TimeSpan.Zero,
             async () =>
             {
                 await sweep();
@@ -386,7 +384,6 @@ internal sealed class TestHolder : IAsyncDisposable
     public Task PrepareAsync(string node, bool isAlive = true) =>
         Eventually.HoldsAsync(
             $"the vote of {node} may change",
-            TimeSpan.Zero,
             async () => await Node.PrepareVoteChangeAsync(node, isAlive, Cancellation) is null
         );
 

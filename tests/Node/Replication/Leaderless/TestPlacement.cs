@@ -52,7 +52,6 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         TableLayout? layout = null;
         await Eventually.HoldsAsync(
             "all members answer",
-            TimeSpan.Zero,
             async () =>
             {
                 await placement.PollMembersAsync(TimeSpan.MaxValue, Cancellation);
@@ -143,7 +142,6 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public Task SettleAsync() =>
         Eventually.HoldsAsync(
             "the table is at rest",
-            TimeSpan.FromMilliseconds(20),
             async () =>
                 Members.All(node =>
                     node.IsAway || Report.Members.Any(share => share.Member.Disk.Id == node.Node.Local.Open().Origin)
@@ -187,7 +185,6 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public Task DrainAsync(string node) =>
         Eventually.HoldsAsync(
             $"{node} has no rows",
-            TimeSpan.Zero,
             async () => await this[1].Node.PrepareLeavingAsync(node, isAlive: true, Cancellation) is null
         );
 

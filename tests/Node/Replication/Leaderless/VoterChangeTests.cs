@@ -136,7 +136,6 @@ public sealed class VoterChangeTests
         copies[1].Arriving = null;
         await Eventually.HoldsAsync(
             "n3 may go",
-            TimeSpan.Zero,
             async () => await copies[1].Node.PrepareRemovalAsync("n3", Cancellation) is null
         );
         Assert.Equal(["new", "alone"], [await copies[1].ValueAsync("41", One), await copies[2].ValueAsync("43", One)]);

@@ -75,7 +75,7 @@ public sealed class ClientLeaseTests
 
         us.Consensus.StateVersion = 6;
 
-        await UntilAsync(() => Task.FromResult(Assert.Single(us.RowsOf()).Lease != 0));
+        await us.WhenRowsAsync("the row has a lease", () => Assert.Single(us.RowsOf()).Lease != 0);
     }
 
     /// <summary>Makes a lease that does not run out, however slow the machine is.</summary>

@@ -126,11 +126,14 @@ public sealed class DepartureTests
         await CutAsync(eu, us);
         await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
         await us.SeesAsync("1", "{}");
-        await UntilAsync(() =>
-        {
-            using var rows = us.Store.Read();
-            return Task.FromResult(SiteRow.Read(rows, "eu") is { Copied.IsEmpty: false });
-        });
+        await us.WhenRowsAsync(
+            "us has copied from eu",
+            () =>
+            {
+                using var rows = us.Store.Read();
+                return SiteRow.Read(rows, "eu") is { Copied.IsEmpty: false };
+            }
+        );
         await us.WriteAsync("PUT", Table, Unshared);
         await us.WriteAsync(verb, Table, body);
 
@@ -147,11 +150,14 @@ public sealed class DepartureTests
         await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
         await CutAsync(eu, us);
         await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
-        await UntilAsync(() =>
-        {
-            using var rows = us.Store.Read();
-            return Task.FromResult(SiteRow.Read(rows, "eu") is { Copied.IsEmpty: false });
-        });
+        await us.WhenRowsAsync(
+            "us has copied from eu",
+            () =>
+            {
+                using var rows = us.Store.Read();
+                return SiteRow.Read(rows, "eu") is { Copied.IsEmpty: false };
+            }
+        );
         await us.WriteAsync("PUT", Table, Unshared);
         await us.WriteAsync("DELETE", Table);
 
@@ -159,7 +165,7 @@ public sealed class DepartureTests
         await eu.WriteAsync("PUT", Table, """{"maxRows":5}""");
         await eu.WriteAsync("PUT", Table, """{"maxRows":6}""");
         await eu.WriteAsync("PUT", "/v1/tables/u", """{"sites":["eu","us"]}""");
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/u")).Status == 200);
+        await us.HasTableAsync("u");
 
         Assert.Equal(404, (await us.GetAsync(Table)).Status);
     }
@@ -230,7 +236,7 @@ public sealed class DepartureTests
         Assert.Equal("us", await eu.HomeAsync());
 
         await LinkAsync(eu, ap);
-        await UntilAsync(async () => await ap.HomeAsync() == "eu");
+        await ap.HasHomeAsync("eu");
         await ap.SetAsync("1", "{}");
         Assert.Equal((1, 0), (eu.RowsOf().Count, us.RowsOf().Count));
     }
@@ -246,7 +252,7 @@ public sealed class DepartureTests
             await CutAsync(eu, us);
             await eu.SetAsync("1", "{}");
             await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""");
-            await UntilAsync(async () => await ap.HomeAsync() == "us");
+            await ap.HasHomeAsync("us");
         }
 
         await ap.WriteAsync(
@@ -254,7 +260,7 @@ public sealed class DepartureTests
             $"{Table}?force=true",
             """{"sites":["us","ap"],"conflicts":"home","home":{"":"us"}}"""
         );
-        await UntilAsync(async () => await us.HomeAsync() == "us");
+        await us.HasHomeAsync("us");
         Assert.Equal(
             412,
             (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", "If-None-Match: *", "Raft-Wait: 60s")).Status

@@ -139,7 +139,7 @@ public sealed class HomeRequestTests
         await WriteAtAllAsync();
 
         await eu.WriteAsync("PUT", Table, HomeAt("us", "ap"));
-        await Task.WhenAll(sites.Select(site => UntilAsync(async () => await site.HomeAsync() == "us")));
+        await Task.WhenAll(sites.Select(site => site.HasHomeAsync("us")));
         await WriteAtAllAsync();
         Assert.Equal("""{"n":6}""", (await us.GetAsync(Row)).Text);
         Assert.Equal(4, us.RowsOf().Count);
@@ -174,7 +174,7 @@ public sealed class HomeRequestTests
         Assert.Equal("not-home", (await us.SendAsync("PUT", Row, "{}", "Idempotency-Key: b", Patiently)).Code);
 
         await LinkAsync(eu, us);
-        await UntilAsync(async () => await us.HomeAsync() == "us");
+        await us.HasHomeAsync("us");
         Assert.Equal(201, (await eu.SendAsync("PUT", Row, "{}", "Idempotency-Key: a", Patiently)).Status);
         Assert.Equal(200, (await us.SendAsync("PUT", Row, "{}", "Idempotency-Key: b", Patiently)).Status);
     }
@@ -218,7 +218,10 @@ public sealed class HomeRequestTests
             );
         }
 
-        await UntilAsync(() => Task.FromResult(eu.RowsOf(SystemTables.Tables)[0].Value.Span.IndexOf("held"u8) > 0));
+        await eu.WhenRowsAsync(
+            "the table is held",
+            () => eu.RowsOf(SystemTables.Tables)[0].Value.Span.IndexOf("held"u8) > 0
+        );
         Assert.Equal(
             "not-home",
             (await eu.SendAsync("PUT", Row, "{}", "If-None-Match: *", "Idempotency-Key: a", "Raft-Wait: 400ms")).Code
@@ -250,7 +253,7 @@ public sealed class HomeRequestTests
         await SaysAsync(eu, us, "raftctl table join t");
         Assert.Equal("conflict", (await eu.SendAsync("PUT", "/v1/sites/eu", """{"join":"mistyped"}""")).Code);
         await eu.WriteAsync("PUT", "/v1/sites/eu", """{"join":"t"}""");
-        await UntilAsync(async () => (await eu.GetAsync(Table)).Status == 200);
+        await eu.HasTableAsync("t");
         Assert.Equal("not-home", (await eu.SendAsync("PUT", Row, "{}", "If-None-Match: *", "Raft-Wait: 1s")).Code);
 
         await ap.WriteAsync("DELETE", "/v1/sites/eu");

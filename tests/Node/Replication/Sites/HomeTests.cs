@@ -189,11 +189,10 @@ public sealed class HomeTests
             "/v1/sites/eu",
             $$"""{"urls":["{{eu.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}"""
         );
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/accounts")).Status == 200);
+        await us.HasTableAsync("accounts");
     }
 
     private static (int Status, string Code) Told(Answer answer) => (answer.Status, answer.Code);
 
-    private static Task UntilAsync(Func<Task<bool>> holds) =>
-        Eventually.HoldsAsync("what both sites agree on", TimeSpan.FromMinutes(1), holds);
+    private static Task UntilAsync(Func<Task<bool>> holds) => Eventually.HoldsAsync("what both sites agree on", holds);
 }

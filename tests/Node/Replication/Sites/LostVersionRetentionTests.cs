@@ -148,7 +148,7 @@ public sealed class LostVersionRetentionTests
         await us.SetAsync("late", """{"n":1}""");
         await eu.SetAsync("late", "{}");
         await eu.WriteAsync("PUT", "/v1/sites/us", TestSites.UrlsOf(us));
-        await TestSites.UntilAsync(async () => (await eu.ConflictsAsync()).Length == 3);
+        await eu.HasConflictsAsync(3);
         await new LostVersionRetention(eu.Consensus, eu.Store, TimeProvider.System) { MaxVersions = 0 }.RunAsync(
             TestContext.Current.CancellationToken
         );
@@ -191,12 +191,12 @@ public sealed class LostVersionRetentionTests
         await eu.SetAsync("k", """{"n":1}""");
         await us.SetAsync("k", """{"n":2}""");
         await us.WriteAsync("PUT", "/v1/sites/eu", TestSites.UrlsOf(eu));
-        await TestSites.UntilAsync(async () => (await us.ConflictsAsync()).Length == 1);
+        await us.HasConflictsAsync(1);
 
         // Without that history ap copies the table: first the rows, then the versions that lost.
         await us.WriteAsync("POST", "/v1/compact", $$"""{"revision":{{us.Store.Applied.Revision}}}""");
         await ap.WriteAsync("PUT", "/v1/sites/us", TestSites.UrlsOf(us));
-        await TestSites.UntilAsync(async () => (await ap.ConflictsAsync()).Length == 1);
+        await ap.HasConflictsAsync(1);
         await TestSites.LinkAsync(eu, ap);
         await TestSites.MeetAsync(eu, ap);
 

@@ -43,11 +43,11 @@ public sealed class PageFormatTests
 
         await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","us/":"us"}}""", eu, us);
         await eu.WriteAsync("PUT", "/v1/tables/t/rows/a?ttl=1h", "{}");
-        await UntilAsync(async () => (await us.GetAsync("/v1/tables/t/rows/a")).Status == 200);
+        await us.WhenResponseAsync("the row arrives", "/v1/tables/t/rows/a", static row => row.Status == 200);
         Assert.Equal((4, PageFormats.First), (formats.Max(), AnnouncedFormat()));
 
         us.Consensus.StateVersion = 5;
-        await UntilAsync(() => Task.FromResult(AnnouncedFormat() == PageFormats.Second));
+        await us.WhenRowsAsync("the new format is announced", () => AnnouncedFormat() == PageFormats.Second);
 
         byte AnnouncedFormat()
         {

@@ -192,7 +192,7 @@ public sealed class ReturningSiteTests
         Assert.NotNull(own.Origin);
 
         await LinkAsync(eu, us);
-        await UntilAsync(() => Task.FromResult(OwnOf(us).Origin is null));
+        await us.WhenRowsAsync("the origin is removed", () => OwnOf(us).Origin is null);
         Assert.Equal(own.Id, OwnOf(us).Id);
     }
 

@@ -258,7 +258,7 @@ public sealed class SharedExpiryTests
         await ExpireAsync(us, "a");
 
         Assert.Empty(us.RowsOf());
-        await UntilAsync(() => Task.FromResult(eu.RowsOf().Count == 0));
+        await eu.WhenRowsAsync("the rows have expired", () => eu.RowsOf().Count == 0);
     }
 
     [Fact]
@@ -316,7 +316,11 @@ public sealed class SharedExpiryTests
         await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
         await eu.SetAsync("k?ttl=1h", "{}");
         await us.SeesAsync("k", "{}");
-        await UntilAsync(() => Task.FromResult(DeadlineOf(ap, "k") == DeadlineOf(eu, "k")));
+        await TestNode.WhenRowsAsync(
+            "the deadlines are equal",
+            [ap, eu],
+            () => DeadlineOf(ap, "k") == DeadlineOf(eu, "k")
+        );
         Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
         using (var rows = us.Store.Read())
         {

@@ -42,7 +42,7 @@ public sealed class SharedFeedTests
         await eu.SetAsync("k", """{"n":1}""");
         await us.SetAsync("k", """{"n":2}""");
         await LinkAsync(eu, us);
-        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 2);
+        await us.HasConflictsAsync(2);
 
         Assert.Equal(["insert t us", "update t eu"], await ChangesAsync(us, $"from={from}&table=t"));
     }

@@ -267,7 +267,7 @@ public sealed class SharedKeepAliveTests
         await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","us"]}""");
         await LinkAsync(eu, us);
-        await UntilAsync(() => Task.FromResult(OwnOf(eu).MergeRulesVersion is not null));
+        await eu.WhenRowsAsync("the merge rules have a version", () => OwnOf(eu).MergeRulesVersion is not null);
         await PartAsync(eu, us);
         await eu.WriteAsync("PUT", Table, "{}");
         await eu.SetAsync("k?ttl=1h", "{}");

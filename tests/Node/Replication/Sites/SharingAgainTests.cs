@@ -20,7 +20,7 @@ public sealed class SharingAgainTests
         await us.SeesAsync("k", """{"n":10}""");
 
         Assert.Equal((0, ""), await RunAsync(us, "table unshare t"));
-        await UntilAsync(async () => !(await eu.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        await eu.IsUnsharedAsync();
         foreach (var (site, other) in new[] { (eu, "us"), (us, "eu") })
         {
             var (code, said) = await RunAsync(site, $"table share t --with {other} --conflicts merge");
@@ -62,7 +62,7 @@ public sealed class SharingAgainTests
         var (_, refusal) = await RunAsync(us, "table unshare t");
         Assert.Contains("revoke the leases first", refusal, StringComparison.Ordinal);
         Assert.Equal((0, ""), await RunAsync(us, "table unshare t --force"));
-        await UntilAsync(async () => !(await eu.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        await eu.IsUnsharedAsync();
         await eu.WriteAsync("PUT", Table, definition);
         var ownFirst = definition.Replace("""["eu","us"]""", """["us","eu"]""", StringComparison.Ordinal);
         await us.WriteAsync("PUT", Table, ownFirst);
@@ -176,8 +176,10 @@ public sealed class SharingAgainTests
         Assert.Equal(0, (await RunAsync(leaving, "table unshare t --force")).Code);
         foreach (var site in others)
         {
-            await UntilAsync(async () =>
-                (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == others.Length
+            await site.WhenResponseAsync(
+                "the site has left",
+                Table,
+                table => table.Json.GetProperty("sites").GetArrayLength() == others.Length
             );
         }
     }

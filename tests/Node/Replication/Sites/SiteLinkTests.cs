@@ -25,11 +25,11 @@ public sealed class SiteLinkTests
             await eu.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         }
 
-        await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 6000));
+        await us.WhenRowsAsync("all rows arrive", () => us.RowsOf().Count == 6000);
         Assert.Equal(Enumerable.Repeat(1000, 6), us.RowsOf().CountBy(row => row.Revision).Select(count => count.Value));
 
         await eu.WriteAsync("DELETE", $"{Table}/rows?all=true");
-        await UntilAsync(() => Task.FromResult(us.RowsOf().Count == 0));
+        await us.WhenRowsAsync("all rows are deleted", () => us.RowsOf().Count == 0);
         Assert.Single(us.RowsOf(SystemTables.Versions).DistinctBy(row => row.Revision));
         Assert.Empty(us.RowsOf(SystemTables.Staged));
     }
@@ -140,7 +140,10 @@ public sealed class SiteLinkTests
         await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
         await us.SetAsync("1", "{}");
         await us.SetAsync("1", null);
-        await UntilAsync(() => Task.FromResult(eu.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }]));
+        await eu.WhenRowsAsync(
+            "the tombstone is dropped",
+            () => eu.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }]
+        );
         await eu.SetAsync("1", """{"n":2}""");
         await us.SeesAsync("1", """{"n":2}""");
         Assert.Empty(await us.ConflictsAsync());
@@ -156,12 +159,12 @@ public sealed class SiteLinkTests
         await eu.SetAsync("1", """{"n":1}""");
         var tag = (await us.SendAsync("PUT", $"{Table}/rows/1", """{"n":2}"""))["ETag"];
         await LinkAsync(eu, us);
-        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 2);
+        await us.HasConflictsAsync(2);
         Assert.Equal(412, (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", $"If-Match: {tag}")).Status);
         Assert.Equal(409, (await eu.SendAsync("DELETE", Table)).Status);
 
         await eu.WriteAsync("PUT", Table, """{"sites":[]}""");
-        await UntilAsync(async () => !(await us.GetAsync(Table)).Json.TryGetProperty("sites", out _));
+        await us.IsUnsharedAsync();
         Assert.Equal(["""lost eu {"n":1}"""], await us.ConflictsAsync());
         Assert.Empty(us.RowsOf(SystemTables.Versions));
 
@@ -170,7 +173,7 @@ public sealed class SiteLinkTests
         await us.WaitsAsync("definition", "the table t here is not shared");
         await us.WriteAsync("PUT", Table, """{"sites":["us","eu"],"conflicts":"record"}""");
         await us.WriteAsync("PUT", "/v1/sites/us", """{"join":"t"}""");
-        await UntilAsync(async () => (await us.ConflictsAsync()).Length == 3);
+        await us.HasConflictsAsync(3);
         Assert.Equal(
             ["""lost eu {"n":1}""", """open eu {"n":3}""", """open us {"n":2}"""],
             (await us.ConflictsAsync()).Order(StringComparer.Ordinal)

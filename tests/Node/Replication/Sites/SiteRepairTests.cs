@@ -39,8 +39,10 @@ public sealed class SiteRepairTests
         }
 
         await LinkAsync(eu, older);
-        await UntilAsync(() =>
-            Task.FromResult(eu.RowsOf().Count == 10 + writesSince && older.RowsOf().Count == 10 + writesSince)
+        await TestNode.WhenRowsAsync(
+            "both sites have all rows",
+            [eu, older],
+            () => eu.RowsOf().Count == 10 + writesSince && older.RowsOf().Count == 10 + writesSince
         );
         Assert.NotEqual(OwnOf(us).Id, OwnOf(older).Id);
         Assert.Equal(OwnOf(us).Lineage, OwnOf(older).Lineage);
@@ -80,7 +82,7 @@ public sealed class SiteRepairTests
                 site.Consensus.EntryTime = eu.Consensus.EntryTime;
             }
         );
-        await UntilAsync(() => Task.FromResult(restored.RowsOf().Count == 0));
+        await restored.WhenRowsAsync("the row is gone", () => restored.RowsOf().Count == 0);
 
         await LinkAsync(eu, restored);
         await MeetAsync(eu, restored);
@@ -103,8 +105,9 @@ public sealed class SiteRepairTests
             await us.SetAsync("stays", "{}");
             backup = Replayable(us);
             await us.SetAsync("gone", null);
-            await UntilAsync(() =>
-                Task.FromResult(us.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }, { Key.Length: 7 }])
+            await us.WhenRowsAsync(
+                "two records are left",
+                () => us.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }, { Key.Length: 7 }]
             );
         }
 
@@ -112,7 +115,7 @@ public sealed class SiteRepairTests
         await us.WriteAsync("DELETE", "/v1/sites/eu");
         await LinkAsync(eu, us);
         await eu.SeesAsync("stays", "{}");
-        await UntilAsync(() => Task.FromResult(eu.RowsOf(SystemTables.Versions).Count == 2));
+        await eu.WhenRowsAsync("two records are left", () => eu.RowsOf(SystemTables.Versions).Count == 2);
         await CutAsync(eu, us);
 
         await using var restored = await SetBackAsync(backup);

@@ -5,6 +5,7 @@ using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
+using Answer = RaftCluster.Tests.Node.Http.Answer;
 
 namespace RaftCluster.Tests.Node.Replication.Sites;
 
@@ -12,6 +13,8 @@ namespace RaftCluster.Tests.Node.Replication.Sites;
 internal static class TestSites
 {
     public const string Table = "/v1/tables/t";
+
+    private const string Conflicts = "/v1/conflicts?table=t";
 
     private static long _time = SitePageBuilder.Now(TimeProvider.System);
 
@@ -24,7 +27,7 @@ internal static class TestSites
         site.Consensus.EntryTime = () => Interlocked.Add(ref _time, 10);
         // The request has the site name itself at once.
         await site.GetAsync("/v1/sites");
-        await UntilAsync(() => Task.FromResult(site.RowsOf(SystemTables.Sites).Count > 0));
+        await site.WhenRowsAsync("the site has its name", () => site.RowsOf(SystemTables.Sites).Count > 0);
         return site;
     }
 
@@ -33,14 +36,15 @@ internal static class TestSites
     {
         await sites[0].WriteAsync("PUT", Table, definition);
         await LinkAsync(sites);
-        await UntilAsync(() =>
-            Task.FromResult(
+        await TestNode.WhenRowsAsync(
+            "all sites have copied the table",
+            sites,
+            () =>
                 sites.All(site =>
                 {
                     using var rows = site.Store.Read();
                     return SiteRow.ReadAll(rows).Others.All(other => other.Copied.Any(copy => copy.Table == "t"));
                 })
-            )
         );
     }
 
@@ -95,9 +99,10 @@ internal static class TestSites
 
     /// <summary>Waits for a row of the table; null waits until there is none.</summary>
     public static Task SeesAsync(this TestNode site, string key, string? value) =>
-        UntilAsync(async () =>
-            await site.GetAsync($"{Table}/rows/{key}") is var row
-            && (value is null ? row.Status == 404 : row.Text == value)
+        site.WhenResponseAsync(
+            $"the row {key} is {value ?? "absent"}",
+            $"{Table}/rows/{key}",
+            row => value is null ? row.Status == 404 : row.Text == value
         );
 
     /// <summary>
@@ -137,20 +142,10 @@ internal static class TestSites
         ];
 
     /// <summary>The site that writes the table's rows, as a site knows it.</summary>
-    public static async Task<string?> HomeAsync(this TestNode site) =>
-        (await site.GetAsync(Table)).Json.GetProperty("home").GetProperty("").GetString();
+    public static async Task<string?> HomeAsync(this TestNode site) => HomeOf(await site.GetAsync(Table));
 
     /// <summary>The conflicts of the table, as <c>state site value</c>.</summary>
-    public static async Task<string[]> ConflictsAsync(this TestNode site) =>
-        [
-            .. (await site.GetAsync("/v1/conflicts?table=t"))
-                .Json.GetProperty("items")
-                .EnumerateArray()
-                .SelectMany(item => item.GetProperty("versions").EnumerateArray())
-                .Select(version =>
-                    $"{version.GetProperty("state")} {version.GetProperty("site")} {version.GetProperty("value").GetRawText()}"
-                ),
-        ];
+    public static async Task<string[]> ConflictsAsync(this TestNode site) => VersionsOf(await site.GetAsync(Conflicts));
 
     public static List<Row> RowsOf(this TestNode site, string table = "t")
     {
@@ -185,7 +180,7 @@ internal static class TestSites
         var site = await StartAsync("us");
         await ProposeAsync(site, [.. rows]);
         // A real node takes no request before a restored site has its new id.
-        await UntilAsync(() => Task.FromResult(OwnOf(site).Cluster == TestNode.ClusterId));
+        await site.WhenRowsAsync("the site has its new id", () => OwnOf(site).Cluster == TestNode.ClusterId);
         return site;
     }
 
@@ -199,23 +194,65 @@ internal static class TestSites
         );
 
     public static Task HasSitesAsync(TestNode site, string sites) =>
-        UntilAsync(async () => await SitesAsync(site) == sites);
+        site.WhenResponseAsync($"the table's sites are '{sites}'", Table, table => SitesOf(table) == sites);
+
+    /// <summary>Waits until a site's definition of the table names no sites.</summary>
+    public static Task IsUnsharedAsync(this TestNode site) =>
+        site.WhenResponseAsync(
+            "the table is not shared",
+            Table,
+            static table => !table.Json.TryGetProperty("sites", out _)
+        );
+
+    /// <summary>Waits until a site has the definition of a table.</summary>
+    public static Task HasTableAsync(this TestNode site, string name) =>
+        site.WhenResponseAsync($"the table {name} exists", $"/v1/tables/{name}", static table => table.Status == 200);
+
+    /// <summary>Waits until a site knows that this site writes the table's rows.</summary>
+    public static Task HasHomeAsync(this TestNode site, string home) =>
+        site.WhenResponseAsync($"the home is {home}", Table, table => HomeOf(table) == home);
+
+    /// <summary>Waits until the table's conflicts have this many versions.</summary>
+    public static Task HasConflictsAsync(this TestNode site, int versions) =>
+        site.WhenResponseAsync(
+            $"{versions} versions are in conflict",
+            Conflicts,
+            page => VersionsOf(page).Length == versions
+        );
 
     /// <summary>Waits until a site has no record of a copy from these sites, as after a departure.</summary>
     public static Task HasNoCopiesAsync(TestNode site, params string[] others) =>
-        UntilAsync(() =>
-        {
-            using var rows = site.Store.Read();
-            return Task.FromResult(others.All(other => SiteRow.Read(rows, other)!.Copied.IsEmpty));
-        });
+        site.WhenRowsAsync(
+            "the records of the copies are gone",
+            () =>
+            {
+                using var rows = site.Store.Read();
+                return others.All(other => SiteRow.Read(rows, other)!.Copied.IsEmpty);
+            }
+        );
 
-    public static async Task<string> SitesAsync(TestNode site) =>
-        (await site.GetAsync(Table)).Json.TryGetProperty("sites", out var sites)
+    public static async Task<string> SitesAsync(TestNode site) => SitesOf(await site.GetAsync(Table));
+
+    /// <summary>Polls for what is not in the rows, such as the state of a link.</summary>
+    public static Task UntilAsync(Func<Task<bool>> holds) => Eventually.HoldsAsync("the sites have got there", holds);
+
+    private static string SitesOf(Answer table) =>
+        table.Json.TryGetProperty("sites", out var sites)
             ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
             : "";
 
-    public static Task UntilAsync(Func<Task<bool>> holds) =>
-        Eventually.HoldsAsync("the sites have got there", TimeSpan.FromMinutes(1), holds);
+    private static string? HomeOf(Answer table) => table.Json.GetProperty("home").GetProperty("").GetString();
+
+    private static string[] VersionsOf(Answer page) =>
+        [
+            .. page
+                .Json.GetProperty("items")
+                .EnumerateArray()
+                .SelectMany(item => item.GetProperty("versions").EnumerateArray())
+                .Select(version =>
+                    $"{version.GetProperty("state")} {version.GetProperty("site")} {version.GetProperty("value").GetRawText()}"
+                ),
+        ];
 
     private static async Task PointAsync(TestNode[] sites, bool isCut)
     {

@@ -88,12 +88,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         );
 
     public Task UntilAsync(Func<BackupReport, bool> holds) =>
-        Eventually.HoldsAsync(
-            "the status changes",
-            TimeSpan.Zero,
-            () => Task.FromResult(holds(Report)),
-            () => $"{Report}"
-        );
+        Eventually.HoldsAsync("the status changes", () => Task.FromResult(holds(Report)), () => $"{Report}");
 
     /// <summary>Stops as a node does on a signal. <see cref="StopAsync"/> is more like a crash.</summary>
     public Task StopCleanlyAsync() => _scheduler!.StopAsync();

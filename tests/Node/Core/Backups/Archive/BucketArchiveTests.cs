@@ -179,7 +179,6 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         node.Start(store, Continuous with { Keep = 1 });
         await Eventually.HoldsAsync(
             "only the full backup is left",
-            TimeSpan.Zero,
             async () => await store.ListAsync(history, Token) is [{ IsFull: true }]
         );
         Assert.Equal(2, (await store.ListAsync(null, Token)).Count);
@@ -284,7 +283,6 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         var last = await node.ArchiveAsync("a");
         await Eventually.HoldsAsync(
             "it is removed",
-            TimeSpan.Zero,
             async () =>
                 !(await store.ListAsync(null, Token)).Exists(file =>
                     failing!.Contains(file.Name, StringComparison.Ordinal)
@@ -301,7 +299,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         Proxy.Fault = request => request.Is("DELETE") ? ProxyFault.Deny : ProxyFault.None;
         await using var node = await CreateAsync();
         node.Start(Store(), Continuous with { Every = TimeSpan.FromMilliseconds(200), Keep = 1 });
-        await Eventually.HoldsAsync("a warning", () => node.Log.Lines.Count > 0);
+        await node.Log.WhenLoggedAsync();
         Assert.All(node.Log.Lines, line => Assert.Matches("old backups stay.*403 AccessDenied", line));
         Assert.Null(node.Report.AnyError);
     }
@@ -387,12 +385,12 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         var peak = 0L;
         await Eventually.HoldsAsync(
             "the restore ends",
-            TimeSpan.FromMinutes(15),
             () =>
             {
                 peak = Math.Max(peak, PeakMemoryOf(restore));
                 return Task.FromResult(restore.HasExited);
-            }
+            },
+            limit: TimeSpan.FromMinutes(15)
         );
         var output = await restore.StandardOutput.ReadToEndAsync(Token);
         new CommandRun(restore.ExitCode, output, await restore.StandardError.ReadToEndAsync(Token)).Reaches(

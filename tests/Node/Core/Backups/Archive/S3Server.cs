@@ -109,7 +109,6 @@ internal sealed class S3Server : IAsyncDisposable
         var failure = "";
         await Eventually.HoldsAsync(
             "the server makes a bucket",
-            TimeSpan.Zero,
             async () =>
             {
                 Assert.False(_process.HasExited, "the server has ended");

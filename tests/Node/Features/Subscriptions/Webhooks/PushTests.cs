@@ -172,14 +172,14 @@ public sealed class PushTests : IAsyncLifetime
         others.Resize(sockets.Available);
         await DefineAsync();
         await _node.PutAsync("a", "1");
-        await Eventually.HoldsAsync("a waiter", TimeSpan.FromMinutes(1), () => Task.FromResult(sockets.HasWaiters));
+        await Eventually.HoldsAsync("a waiter", () => Task.FromResult(sockets.HasWaiters));
         Assert.Equal(0, _receiver.Unread);
 
         others.Dispose();
 
         Assert.Equal("1", (await _receiver.NextAsync()).Json.GetProperty("data").Text("attempt"));
         await _node.SendAsync("DELETE", Path);
-        await Eventually.HoldsAsync("no socket", TimeSpan.FromMinutes(1), () => Task.FromResult(sockets.Used == 0));
+        await Eventually.HoldsAsync("no socket", () => Task.FromResult(sockets.Used == 0));
     }
 
     [Fact]
@@ -260,7 +260,6 @@ public sealed class PushTests : IAsyncLifetime
         await _node.SendAsync("DELETE", Path);
         await Eventually.HoldsAsync(
             "metrics without it",
-            TimeSpan.FromMinutes(1),
             async () =>
                 !(await _node.GetAsync("/metrics")).Text.Contains("subscription=\"hook\"", StringComparison.Ordinal)
         );
@@ -281,7 +280,6 @@ public sealed class PushTests : IAsyncLifetime
     private Task AwaitAsync(string part) =>
         Eventually.HoldsAsync(
             $"a status with {part}",
-            TimeSpan.FromMinutes(1),
             async () => (await _node.GetAsync(Path)).Text.Contains(part, StringComparison.Ordinal)
         );
 }
