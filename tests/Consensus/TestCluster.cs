@@ -21,13 +21,14 @@ namespace RaftCluster.Tests.Consensus;
 internal sealed class TestCluster : IAsyncDisposable
 {
     /// <summary>
-    /// Nodes that start together wait for none, and neither does who hears that the leader is gone: so it is longer
-    /// than this machine may stand still.
+    /// Nodes that start together wait for none, and neither does a node that hears that the leader is gone. So it can
+    /// be longer than a heartbeat takes on a busy machine.
     /// </summary>
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
 
     private readonly DirectoryInfo _folder = MemoryFolders.Create("raft-consensus-");
     private readonly ConcurrentDictionary<string, RunningNode> _running = [];
+    private readonly IDisposable _runningClock = TestClock.Current.Run();
 
     private TestCluster(int nodes) => Members = [.. Enumerable.Range(1, nodes).Select(at => NewMember($"n{at}"))];
 
@@ -38,7 +39,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public Func<ConsensusOptions, ConsensusOptions> Tune { get; set; } = options => options;
 
     /// <summary>The clock of nodes that are started from now on.</summary>
-    public TimeProvider Time { get; set; } = TimeProvider.System;
+    public TimeProvider Time { get; set; } = TestClock.Current;
 
     /// <summary>Where a node listens that is started from now on.</summary>
     public Func<Member, EndPoint> ListenAt { get; set; } = member => member.Peer.ToEndPoint();
@@ -288,6 +289,7 @@ internal sealed class TestCluster : IAsyncDisposable
             await node.DisposeAsync();
         }
 
+        _runningClock.Dispose();
         _folder.Delete(recursive: true);
     }
 

@@ -57,8 +57,7 @@ internal sealed partial class FailureDetector(
     // Probes the leader once. Returns true to probe again; false if it is alive, was replaced, or was reported as gone.
     private async Task<bool> NeedsAnotherProbeAsync(Member leader, IPeerLink link, CancellationToken token)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(token);
-        limit.CancelAfter(_probeTimeout);
+        using var limit = new TimeLimit(_probeTimeout, time, token);
         try
         {
             // The probe requests a read index. A node that responds without one may be exiting, or may have restarted.

@@ -20,6 +20,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// <param name="leaders">Reports who leads.</param>
 /// <param name="leaderTerm">The term that this node leads, or led, in.</param>
 /// <param name="options">The time limits.</param>
+/// <param name="time">Measures them.</param>
 internal sealed class HandOver(
     RaftNode raft,
     IRaftLog log,
@@ -27,7 +28,8 @@ internal sealed class HandOver(
     Proposer proposer,
     LeaderWatch leaders,
     Func<long> leaderTerm,
-    ConsensusOptions options
+    ConsensusOptions options,
+    TimeProvider time
 )
 {
     private readonly AsyncLock _transferLock = new();
@@ -138,7 +140,7 @@ internal sealed class HandOver(
     private async ValueTask<LeadershipResult> CompleteTransferAsync(PeerMember successor, long term)
     {
         var id = successor.Member.Id;
-        using var limit = new CancellationTokenSource(options.ElectionTimeout);
+        using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
         try
         {
             await proposer.DrainAsync().WaitAsync(limit.Token).ConfigureAwait(false);
@@ -176,7 +178,7 @@ internal sealed class HandOver(
     // Waits for the election that the successor has started, and reports who won it.
     private async ValueTask<LeadershipResult> OutcomeAsync(Member successor, IPeerLink link)
     {
-        using var limit = new CancellationTokenSource(options.ElectionTimeout);
+        using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
         var self = peers.First(peer => !peer.IsRemote).Member;
         try
         {
@@ -223,8 +225,7 @@ internal sealed class HandOver(
         CancellationToken cancellation
     )
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout);
+        using var limit = new TimeLimit(timeout, time, cancellation);
         return await _matches
             .GetValue(successor, peer => new VoterMatches([peer], leaderTerm))
             .WaitAsync(term, index, limit.Token)

@@ -251,8 +251,7 @@ internal sealed partial class LeadershipChanges(
             return null;
         }
 
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(options.ElectionTimeout);
+        using var limit = new TimeLimit(options.ElectionTimeout, time, cancellation);
         return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null
             // The leader may have changed during the confirmation, so prefer the one that is known now.
             ? knownLeader.Leader ?? leader

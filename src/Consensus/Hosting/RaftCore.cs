@@ -126,7 +126,16 @@ internal sealed partial class RaftCore : IAsyncDisposable
         };
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
-        HandOver = new HandOver(raft, log, peers, Proposer, knownLeader.Watch, () => persistent.LeaderTerm, options);
+        HandOver = new HandOver(
+            raft,
+            log,
+            peers,
+            Proposer,
+            knownLeader.Watch,
+            () => persistent.LeaderTerm,
+            options,
+            time
+        );
         LeadershipChanges = new LeadershipChanges(
             options,
             persistent,

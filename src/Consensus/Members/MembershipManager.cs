@@ -120,8 +120,7 @@ internal sealed partial class MembershipManager(
 
             // Promote one learner at a time. Even after a rejection, the next attempt waits the full period again.
             _caughtUpSince.Remove(learner.Id);
-            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-            expiry.CancelAfter(options.ElectionTimeout * 4);
+            using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
             var promotion = new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter };
             var response = await changes.ChangeAsync(promotion, expiry.Token).ConfigureAwait(false);
             if (response is MembershipResponse.Rejected rejected)

@@ -23,6 +23,9 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <summary>Cluster time, in milliseconds since 1970; 0 until two wall clocks have agreed with it.</summary>
     public long ClusterTimeMs => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
+    /// <summary>This machine's clock, which measures timeouts.</summary>
+    public TimeProvider Local => clock.Local;
+
     /// <summary>The current timestamp. Read it before a request, and pass it to <see cref="Observe"/>.</summary>
     public long Timestamp => clock.GetTimestamp();
 

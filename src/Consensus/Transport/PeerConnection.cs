@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="host">Its addresses. After a failure, the next attempt starts with another one.</param>
 /// <param name="channel">What the connection is for.</param>
 /// <param name="identity">What this node says in a handshake, and the callbacks for what the other node says.</param>
-/// <param name="clocks">Receives samples of the other node's clock.</param>
+/// <param name="clocks">Measures the timeouts, and receives samples of the other node's clock.</param>
 /// <param name="onWelcome">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
@@ -81,8 +81,7 @@ internal sealed partial class PeerConnection(
         await _callLock.WaitAsync(token).ConfigureAwait(false);
         try
         {
-            using var expiry = CancellationTokenSource.CreateLinkedTokenSource(token);
-            expiry.CancelAfter(limit);
+            using var expiry = new TimeLimit(limit, clocks.Local, token);
             var sent = false;
             try
             {
@@ -242,13 +241,13 @@ internal sealed partial class PeerConnection(
     private async ValueTask<PeerSocket> ConnectAsync()
     {
         ObjectDisposedException.ThrowIf(_closing.IsCancellationRequested, this);
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+
+        // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
+        using var expiry = new TimeLimit(stepLimit, clocks.Local, _closing.Token);
         var token = expiry.Token;
         PeerSocket? connecting = null;
         try
         {
-            // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
-            expiry.CancelAfter(stepLimit);
             connecting = await PeerSocket.ConnectAsync(host, token).ConfigureAwait(false);
             // The hello gets the time of two round trips. TLS, where it is used, adds its own limit.
             expiry.CancelAfter(stepLimit * 2);
