@@ -2,7 +2,6 @@ using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Client;
 using RaftCluster.Tests.Cli;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http.Forwarding;
 
@@ -158,16 +157,16 @@ public sealed class TimeLeftTests : IAsyncLifetime
 
     private static async Task<T> UntilAsync<T>(Func<Task<T>> read, Func<T, bool> isWhole)
     {
-        T found = default!;
-        await Eventually.HoldsAsync(
-            "the time that is left is told",
-            async () =>
+        for (var tries = 0; ; tries++)
+        {
+            var found = await read();
+            if (isWhole(found))
             {
-                found = await read();
-                return isWhole(found);
+                return found;
             }
-        );
-        return found;
+
+            Assert.True(tries < 20, "the time that is left is never told");
+        }
     }
 
     private async Task<long> RemainingAsync(long lease) =>
