@@ -142,6 +142,7 @@ internal static class BackupCommand
                 "Leaves the rows of placed tables out, when one node can't hold them. 'backup load' loads them later.",
         };
         var raise = new RevisionOptions();
+        var replaces = ReplaceSiteOption();
         var command = new Command(
             "restore",
             "Makes the data folder of the first node of a new cluster; other nodes join it.\n\n"
@@ -158,6 +159,7 @@ internal static class BackupCommand
             raise.Raise,
             raise.Keep,
             later,
+            replaces,
         };
         var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
         command.SetAction(
@@ -183,6 +185,7 @@ internal static class BackupCommand
                             .. OptionalArgument("--cluster", parsed.GetValue(cluster)),
                             .. raise.ToArguments(parsed),
                             .. (string[])(parsed.GetValue(later) ? ["--rows-later"] : []),
+                            .. (string[])(parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ],
                         ProgressOf(
                             parsed.GetRequiredValue(files),
@@ -194,6 +197,15 @@ internal static class BackupCommand
         );
         return command;
     }
+
+    /// <summary>The option of <c>restore</c> and <c>recover</c> for a cluster that shares tables.</summary>
+    internal static Option<bool> ReplaceSiteOption() =>
+        new("--replace-site")
+        {
+            Description =
+                "The new cluster replaces its site, and connects to the other sites when it starts. "
+                + "Default: it waits for 'raftctl site name', because it may be a copy for a test.",
+        };
 
     /// <summary>Null for an archive: only the node's program knows its files, and prints the progress itself.</summary>
     private static Func<string>? ProgressOf(string[] files, Func<string[], string> describe) =>

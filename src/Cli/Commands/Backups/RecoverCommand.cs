@@ -21,6 +21,7 @@ internal static class RecoverCommand
             Description = "Recovers the cluster. Without it, raftctl shows what each folder holds and changes nothing.",
         };
         var raise = new RevisionOptions();
+        var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
             "recover",
             "For a majority of the nodes that is LOST FOR GOOD: "
@@ -37,6 +38,7 @@ internal static class RecoverCommand
             accept,
             raise.Raise,
             raise.Keep,
+            replaces,
         };
         command.SetAction(
             CommandContext.Action(
@@ -51,6 +53,7 @@ internal static class RecoverCommand
                             context.Parsed.GetRequiredValue(data),
                             .. (string[])(context.Parsed.GetValue(accept) ? ["--i-accept-data-loss"] : []),
                             .. raise.ToArguments(context.Parsed),
+                            .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ]
                     )
             )

@@ -79,11 +79,12 @@ internal sealed partial class SiteService
         var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
-        // suspends its links to all other sites, until an operator resumes them.
+        // suspends its links to all other sites, unless an operator has said that it replaces the site.
         var isRestored = self is not null;
         var otherSites = SiteRow.ReadAll(rows).Others;
         var sitesToSuspend = isRestored ? otherSites : [];
-        var suspensions = sitesToSuspend.Select(static site => (site with { IsSuspended = true }).ToPut());
+        var isReplacement = isRestored && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
+        var suspensions = sitesToSuspend.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
         return identityUpdate with { Then = [.. identityUpdate.Then, .. suspensions] };
     }
 

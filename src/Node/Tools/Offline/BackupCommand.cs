@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Replication.Sites;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
@@ -24,7 +25,7 @@ internal static partial class BackupCommand
                raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--scratch FOLDER] [--json]
                raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
                    [--http URL] [--peer HOST:PORT] [--cluster NAME]
-                   [--raise-revision | --keep-revision] [--rows-later] [--json]
+                   [--raise-revision | --keep-revision] [--rows-later] [--replace-site] [--json]
                raftcluster-node backup rows FILE
 
           list       prints the revisions and times that an archive can restore
@@ -41,6 +42,7 @@ internal static partial class BackupCommand
         --identity FILE has age's private keys for encrypted backups, and may be repeated.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
+        --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
         """;
 
@@ -160,7 +162,7 @@ internal static partial class BackupCommand
             "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
             _ => (
                 [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
-                ["--rows-later", RevisionRaise.Raise, RevisionRaise.Keep]
+                ["--rows-later", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep]
             ),
         };
         return OfflineArguments.Read(
@@ -344,6 +346,7 @@ internal static partial class BackupCommand
         {
             RaisesRevision = raises,
             RowsLater = arguments.Has("--rows-later"),
+            ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         return null;
     }

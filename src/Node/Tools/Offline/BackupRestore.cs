@@ -36,6 +36,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
     public bool RowsLater { get; init; }
 
+    /// <summary>Whether the new cluster replaces the site that was backed up, and resumes its links.</summary>
+    public bool ReplacesSite { get; init; }
+
     /// <summary>Runs the restore.</summary>
     /// <param name="chain">The backups.</param>
     /// <returns>The result, or why the restore failed.</returns>
@@ -73,6 +76,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         using (folder)
         {
             var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
+            var site = RestoredSite.Finish(data, StorePointer.First.Folder, restored.Identity, ReplacesSite);
+            restored = restored with { Site = site };
 
             // The lineage lists the former epochs whose replicas of tables without a leader a node may keep. After a
             // restore there are none.
@@ -247,6 +252,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 /// <param name="RaisedTo">The revision at which the new cluster continues; null if it was not raised.</param>
 internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long? RaisedTo)
 {
+    /// <summary>The site that was backed up; null if the cluster had no links.</summary>
+    public RestoredSite? Site { get; init; }
+
     /// <summary>The tables without a leader.</summary>
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
 

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -16,13 +17,14 @@ internal static class RecoverCommand
         raftcluster-node recover: turns a surviving data folder into a one-member cluster, when a majority is lost for good
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
-                   [--raise-revision | --keep-revision] [--json]
+                   [--raise-revision | --keep-revision] [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
         With it, the folder with the newest log becomes the only member of a new cluster, in the next epoch of the history.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
+        --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
         """;
 
@@ -36,7 +38,7 @@ internal static class RecoverCommand
         var arguments = OfflineArguments.Read(
             words,
             options: ["--data"],
-            switches: [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep],
+            switches: [Accept, "--json", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep],
             out var problem
         );
         if (arguments.Help)
@@ -84,7 +86,7 @@ internal static class RecoverCommand
         TextWriter error
     )
     {
-        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { RaisesRevision = raises };
+        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { RaisesRevision = raises, ReplacesSite = arguments.Has(SiteReplacement.Option) };
         var acceptsDataLoss = arguments.Has(Accept);
         var asJson = arguments.Has("--json");
         if (!asJson)
@@ -171,6 +173,10 @@ internal static class RecoverCommand
             $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT "
                 + $"--join {identity.Http}"
         );
+        if (recovery.Site is { } site)
+        {
+            output.WriteLine(site.Describe());
+        }
     }
 
     private static void PrintDryRunWarning(TextWriter output, SurvivingFolder newest)
@@ -191,7 +197,7 @@ internal static class RecoverCommand
     {
         if (asJson)
         {
-            var report = new RecoverOutput(done, recovery.RaisedTo, RecoveryReport.Describe(recovery));
+            var report = new RecoverOutput(done, recovery.RaisedTo, RecoveryReport.Describe(recovery), recovery.Site);
             output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RecoverOutput));
         }
     }

@@ -46,6 +46,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
     public long? RaisedTo { get; private set; }
 
+    /// <summary>Whether the new cluster replaces the site that the old one was, and resumes its links.</summary>
+    public bool ReplacesSite { get; init; }
+
+    /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
+    public RestoredSite? Site { get; private set; }
+
     /// <summary>All folders that were named.</summary>
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
@@ -121,6 +127,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             // This must come last, because it may append an entry that the old cluster does not have. From then on, the
             // node must never contact that cluster again.
             RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
+            var rowsFolder = (chosen.Pointer ?? StorePointer.First).Folder;
+            Site = RestoredSite.Finish(chosen.Path, rowsFolder, newIdentity, ReplacesSite);
             audit
                 .EndAsync(
                     entry,

@@ -98,7 +98,7 @@ internal static class RecoveryReport
 }
 
 /// <summary>The output of <c>recover --json</c>.</summary>
-internal sealed record RecoverOutput(bool Done, long? RaisedTo, FolderOutput[] Folders);
+internal sealed record RecoverOutput(bool Done, long? RaisedTo, FolderOutput[] Folders, RestoredSite? Site);
 
 /// <summary>The file <c>recovery.json</c>, which tells operators later what a recovery found and chose.</summary>
 internal sealed record RecoveryNote(

@@ -65,7 +65,8 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             position.Term,
             position.StateHash.ToString(),
             leaderless.Count > 0 ? leaderless : null,
-            raisedTo
+            raisedTo,
+            restored.Site
         );
         output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RestoreOutput));
     }
@@ -112,6 +113,10 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
                 + $"{identity.Http}"
         );
+        if (restored.Site is { } site)
+        {
+            output.WriteLine(site.Describe());
+        }
     }
 }
 
@@ -127,7 +132,8 @@ internal sealed record RestoreOutput(
     long Term,
     string StateHash,
     Dictionary<string, LeaderlessOutput>? Leaderless,
-    long? RaisedTo
+    long? RaisedTo,
+    RestoredSite? Site
 );
 
 /// <summary>A table without a leader, and the backup that it comes from; null if none has its rows.</summary>

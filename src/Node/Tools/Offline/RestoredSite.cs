@@ -1,0 +1,32 @@
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>The site that a restored or recovered cluster was, if it had links to other sites.</summary>
+/// <param name="Name">The site's name.</param>
+/// <param name="Connects">Whether its links resume at the start. Otherwise they wait for an operator.</param>
+internal sealed record RestoredSite(string Name, bool Connects)
+{
+    /// <summary>Records the operator's choice in the finished folder.</summary>
+    /// <returns>The site; null if the cluster had no links.</returns>
+    public static RestoredSite? Finish(string dataFolder, string rowsFolder, NodeIdentity identity, bool replacesSite)
+    {
+        if (replacesSite)
+        {
+            SiteReplacement.Confirm(dataFolder, Recovery.IdOf(identity));
+        }
+
+        using var store = RowStore.Open(Path.Combine(dataFolder, rowsFolder));
+        using var rows = store.Read();
+        return SiteRow.ReadAll(rows) is ({ } own, { IsEmpty: false }) ? new(own.Name, replacesSite) : null;
+    }
+
+    /// <summary>The line of the command's output that says what happens to the links.</summary>
+    public string Describe() =>
+        Connects
+            ? $"it replaces the site {Name}, and connects to the other sites: never start the old cluster again"
+            : $"IT DOES NOT REPLICATE WITH THE OTHER SITES YET. If it replaces the site {Name}, stop the old cluster, "
+                + $"start this one, and run 'raftctl site name {Name}'. {SiteReplacement.Option} saves that step";
+}
