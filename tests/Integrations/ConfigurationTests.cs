@@ -10,6 +10,8 @@ namespace RaftCluster.Tests.Integrations;
 
 public sealed class ConfigurationTests : NodeTests
 {
+    private const string Doubtful = "(doubtful)";
+
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory();
     private readonly ConcurrentQueue<Exception> _errors = new();
 
@@ -57,17 +59,58 @@ public sealed class ConfigurationTests : NodeTests
     }
 
     [Fact]
-    public async Task Unreadable_row_without_good_values_fails_the_start_unless_optional()
+    public async Task Unreadable_row_without_good_values_fails_only_a_strict_start()
     {
         await PutAsync("config/app/Other", "1");
         await PutAsync("config/app", """{"Greeting":"hello" """);
 
-        Assert.Contains("'config/app'", Assert.Throws<FormatException>(() => Load()).Message, StringComparison.Ordinal);
+        var failed = Assert.Throws<FormatException>(() => Load(configure: source => source.Strict = true));
+        Assert.Contains("'config/app'", failed.Message, StringComparison.Ordinal);
         Assert.False(File.Exists(Copy));
 
-        using var optional = Load(configure: source => source.Optional = true);
-        Assert.Equal("1", optional["Other"]);
-        Assert.Single(_errors);
+        using var usual = Load();
+        using var optional = Load(configure: source => (source.Strict, source.Optional) = (true, true));
+        Assert.Equal(("1", "1"), (usual["Other"], optional["Other"]));
+        Assert.Equal(2, _errors.Count);
+    }
+
+    [Fact]
+    public async Task Texts_that_resemble_JSON_are_settings_and_are_reported()
+    {
+        string[] texts =
+        [
+            "[web1, web2]",
+            "[GET, POST]",
+            "['a', 'b']",
+            """{job="api"}""",
+            "{app=\"web\"} |= \"error\"",
+            "{name: app, tier: web}",
+            "{'host': 'db', 'port': 5432}",
+        ];
+        foreach (var (at, text) in texts.Index())
+        {
+            await PutAsync($"config/app/Texts/{at}", text);
+        }
+
+        Assert.Throws<FormatException>(() => Load(configure: source => source.Strict = true));
+        using var configuration = Load();
+
+        Assert.Equal(texts, configuration.GetSection("Texts").GetChildren().Select(one => one.Value));
+        Assert.Equal(texts.Length, _errors.Count);
+    }
+
+    [Fact]
+    public async Task Typo_keeps_the_settings_of_a_document_and_a_text_changes()
+    {
+        await PutAsync("config/app/Mail", """{"Port":25}""");
+        await PutAsync("config/app/Hosts", "[web1, web2]");
+        using var configuration = Load();
+
+        await PutAsync("config/app/Mail", "{Port:26}");
+        await PutAsync("config/app/Hosts", "[web1, web3]");
+
+        await Eventually.HoldsAsync("the new text", () => configuration["Hosts"] == "[web1, web3]");
+        Assert.Equal("25", configuration["Mail:Port"]);
     }
 
     [Fact]
@@ -97,6 +140,9 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Equal(["1", "3"], ItemsOf("Ports"));
         Assert.Equal("25", configuration["Mail:Port"]);
         Assert.Empty(_errors);
+
+        using var merged = Load(configure: source => source.MergeArrays = true);
+        Assert.Equal(["x", "b", "c"], merged.GetSection("Allow").GetChildren().Select(one => one.Value));
 
         IEnumerable<string?> ItemsOf(string path) =>
             configuration.GetSection(path).GetChildren().Select(one => one.Value);
@@ -176,17 +222,17 @@ public sealed class ConfigurationTests : NodeTests
     [InlineData("//server/share", "A=//server/share")]
     [InlineData("/*", "A=/*")]
     [InlineData("# ini\n[mail]", "A=# ini\n[mail]")]
-    [InlineData("{Host:\"x\"}", null)]
-    [InlineData("{Port:25}", null)]
-    [InlineData("{\n  Host: x\n}", null)]
-    [InlineData("{'Host':'x'}", null)]
-    [InlineData("{\u201cHost\u201d:\u201cx\u201d}", null)]
-    [InlineData("[80, 443", null)]
-    [InlineData("['a', 'b']", null)]
-    [InlineData("[{Host:\"x\"}]", null)]
-    [InlineData("# mail\n{\"Host\":\"x\"}", null)]
-    [InlineData("/* mail {\"Host\":\"x\"}", null)]
-    [InlineData("{\"b\":1,\"B\":2}", null)]
+    [InlineData("{Host:\"x\"}", Doubtful)]
+    [InlineData("{Port:25}", Doubtful)]
+    [InlineData("{\n  Host: x\n}", Doubtful)]
+    [InlineData("{'Host':'x'}", Doubtful)]
+    [InlineData("{\u201cHost\u201d:\u201cx\u201d}", Doubtful)]
+    [InlineData("[80, 443", Doubtful)]
+    [InlineData("['a', 'b']", Doubtful)]
+    [InlineData("[{Host:\"x\"}]", Doubtful)]
+    [InlineData("# mail\n{\"Host\":\"x\"}", Doubtful)]
+    [InlineData("/* mail {\"Host\":\"x\"}", Doubtful)]
+    [InlineData("{\"b\":1,\"B\":2}", "A:b=2 (doubtful)")]
     [InlineData("[1.0,2.0)", "A=[1.0,2.0)")]
     [InlineData("[1.0, )", "A=[1.0, )")]
     [InlineData("[1.0,2.0.1]", "A=[1.0,2.0.1]")]
@@ -206,7 +252,9 @@ public sealed class ConfigurationTests : NodeTests
             return;
         }
 
-        Assert.Equal(settings, string.Join(' ', RowReader.Read("A", row).Select(one => $"{one.Key}={one.Value}")));
+        var read = RowReader.Read("A", row);
+        var shown = string.Join(' ', read.Values.Select(one => $"{one.Key}={one.Value}"));
+        Assert.Equal(settings == Doubtful ? $"A={value} {Doubtful}" : settings, read.Doubt is null ? shown : $"{shown} {Doubtful}");
     }
 
     [Fact]

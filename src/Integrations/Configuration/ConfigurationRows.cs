@@ -18,7 +18,8 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
     internal ConfigurationRows Without(string key) => new(Rows.Remove(key));
 
     /// <summary>All values. The row with the longer key wins: objects merge, and any other value replaces.</summary>
-    internal Dictionary<string, string?> Flatten()
+    /// <param name="mergesArrays">Whether such a value replaces only the settings that it has itself.</param>
+    internal Dictionary<string, string?> Flatten(bool mergesArrays)
     {
         var all = new Dictionary<string, string?>(_paths);
         // The paths that have values below them, such as Mail for Mail:Host.
@@ -26,7 +27,7 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
         foreach (var (_, values) in Rows.OrderBy(row => row.Key.Length))
         {
             // This row has a single value or an array where earlier rows had a section, so their values there go.
-            foreach (var section in values.Keys.Where(sections.Contains))
+            foreach (var section in values.Keys.Where(path => !mergesArrays && sections.Contains(path)))
             {
                 RemoveBelow(all, section);
             }

@@ -14,10 +14,10 @@ internal static partial class JsonHeuristics
     internal static bool MayBeJson(string text) => WithoutComments(text) is ['[' or '{', ..];
 
     /// <summary>
-    /// Whether the text was apparently intended as JSON. If it then does not parse, that is an error. Any other text is
-    /// used as a plain value.
+    /// Whether the text may have been intended as JSON. That is a guess, because lists such as <c>[web1, web2]</c> and
+    /// selectors such as <c>{job="api"}</c> are ordinary settings too.
     /// </summary>
-    internal static bool IsMeantAsJson(string text)
+    internal static bool ResemblesJson(string text)
     {
         var rest = WithoutComments(text);
         if (rest is not ['[', ..])
@@ -34,6 +34,15 @@ internal static partial class JsonHeuristics
         var items = WithoutComments(rest.TrimStart("[ \t\r\n"));
         return IsObject(items) || FirstItem().IsMatch(items);
     }
+
+    /// <summary>
+    /// Whether the text begins as only JSON does: with a quote behind its bracket, or a comment or nothing behind its
+    /// brace. If it then does not parse, that is an error.
+    /// </summary>
+    internal static bool BeginsAsJson(string text) => StrictStart().IsMatch(text);
+
+    [GeneratedRegex("""^\s* (//[^\n]*\n\s*)* ( (\[\s*)? \{\s* (" | // | /\* | $) | \[\s* " )""", Options)]
+    private static partial Regex StrictStart();
 
     /// <summary>Whether the text starts like a JSON object, and not like a template.</summary>
     private static bool IsObject(ReadOnlySpan<char> text) =>

@@ -11,8 +11,8 @@ namespace RaftCluster.Extensions.Configuration;
 /// <see cref="Load"/> reads the rows once, and starts a task that applies each later change and reloads the
 /// configuration. A running application keeps its last good values through any failure, which is only reported.
 /// <para>
-/// Only the start can fail. Unless the source is <c>Optional</c>, it fails if a row is unreadable, or if the cluster is
-/// unavailable and no values are known. With <c>RequireRows</c>, it also fails if there are no rows.
+/// Only the start can fail. Unless the source is <c>Optional</c>, it fails if the cluster is unavailable and no values
+/// are known, or with <c>Strict</c> if a row is unreadable. With <c>RequireRows</c>, it also fails if there are no rows.
 /// </para>
 /// </remarks>
 internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, IDisposable
@@ -101,7 +101,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
                     unavailable
                 )
             );
-            Data = (_rows ?? ConfigurationRows.None).Flatten();
+            Data = (_rows ?? ConfigurationRows.None).Flatten(_source.MergeArrays);
             return null;
         }
         catch (OperationCanceledException) when (stopped.IsCancellationRequested)
@@ -223,7 +223,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
         try
         {
-            return rows.With(key, RowReader.Read(path, value));
+            return rows.With(key, Read(key, path, value, before));
         }
         catch (FormatException unreadable) when (before.Rows.TryGetValue(key, out var good))
         {
@@ -235,7 +235,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         catch (FormatException unreadable)
         {
             var missing = new FormatException($"The row '{key}' can't be read. {unreadable.Message}", unreadable);
-            if (!_hasStarted && !_source.Optional)
+            if (!_hasStarted && _source.Strict && !_source.Optional)
             {
                 throw missing;
             }
@@ -243,6 +243,28 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             Report(missing);
             return rows;
         }
+    }
+
+    /// <summary>Returns a row's values, and reports a doubt about them.</summary>
+    /// <exception cref="FormatException">The row is unreadable.</exception>
+    private Dictionary<string, string?> Read(string key, string path, RowValue value, ConfigurationRows before)
+    {
+        var settings = RowReader.Read(path, value);
+        if (settings.Doubt is not { } doubt)
+        {
+            return settings.Values;
+        }
+
+        // A typo in a row that was a document would otherwise remove all its settings from a running service.
+        var wasDocument = before.Rows.GetValueOrDefault(key)?.Keys.Any(known => known.Length > path.Length) == true;
+        if (_source.Strict || (settings.IsText && wasDocument))
+        {
+            throw new FormatException(doubt);
+        }
+
+        var effect = settings.IsText ? "is used as a text" : "is used, and its last value counts";
+        Report(new InvalidDataException($"The row '{key}' {effect}. {doubt}"));
+        return settings.Values;
     }
 
     private void Publish(ConfigurationRows rows, CancellationToken stopped)
@@ -280,7 +302,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             }
 
             var oldValues = Data;
-            var newValues = rows.Flatten();
+            var newValues = rows.Flatten(_source.MergeArrays);
             _rows = rows;
             Data = newValues;
             return oldValues.Count != newValues.Count || !newValues.All(oldValues.Contains);

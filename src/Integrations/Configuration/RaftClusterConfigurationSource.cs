@@ -30,7 +30,7 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
 
     /// <summary>
     /// Whether startup continues without values that neither the cluster nor the local copy can provide, because the
-    /// cluster is unavailable or a row can't be read.
+    /// cluster is unavailable or, with <see cref="Strict"/>, a row can't be read.
     /// </summary>
     public bool Optional { get; set; }
 
@@ -38,6 +38,19 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     /// Whether startup fails if the prefix has no rows. Otherwise this is reported to <see cref="OnError"/>.
     /// </summary>
     public bool RequireRows { get; set; }
+
+    /// <summary>
+    /// Whether startup fails on an unreadable row that has no last good values. A text that resembles JSON, and JSON
+    /// with two values for one setting, then count as unreadable. Otherwise all these are reported to
+    /// <see cref="OnError"/>.
+    /// </summary>
+    public bool Strict { get; set; }
+
+    /// <summary>
+    /// Whether an array under a longer key overrides that of a shorter key item by item, as a second JSON file does.
+    /// Otherwise it replaces the whole array.
+    /// </summary>
+    public bool MergeArrays { get; set; }
 
     /// <summary>
     /// Whether to cache the values in a file, so that the service can start while the cluster is unavailable. Default:

@@ -4,6 +4,15 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
+/// <summary>The settings in a row.</summary>
+/// <param name="Values">The settings by their paths.</param>
+/// <param name="IsText">Whether the row is one plain value, and no JSON document.</param>
+internal sealed record RowSettings(Dictionary<string, string?> Values, bool IsText)
+{
+    /// <summary>Why the row may not mean what its author intended; null if nothing suggests that.</summary>
+    public string? Doubt { get; set; }
+}
+
 /// <summary>Converts a row to settings: one for plain text, and many for a JSON document.</summary>
 internal static class RowReader
 {
@@ -33,16 +42,18 @@ internal static class RowReader
 
     /// <summary>Returns the settings in a row, by their paths.</summary>
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>
-    internal static Dictionary<string, string?> Read(string path, RowValue row)
+    internal static RowSettings Read(string path, RowValue row)
     {
         var text = Text(row.Value);
+        string? doubt = null;
 
         // The row of the prefix itself has no path for a plain value. For other rows, the text or its type decides.
         var mustBeJson =
             path.Length == 0
-            || JsonHeuristics.IsMeantAsJson(text)
+            || JsonHeuristics.BeginsAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
-        if (mustBeJson || JsonHeuristics.MayBeJson(text))
+        var resemblesJson = JsonHeuristics.ResemblesJson(text);
+        if (mustBeJson || resemblesJson || JsonHeuristics.MayBeJson(text))
         {
             try
             {
@@ -55,11 +66,14 @@ internal static class RowReader
                 {
                     throw new FormatException($"It is not JSON: {broken.Message}", broken);
                 }
+
+                doubt = resemblesJson ? $"It resembles JSON, but is not: {broken.Message}" : null;
             }
         }
 
         // Drop one final line end, which an editor or echo has usually added.
-        return new() { [path] = text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : WithoutLineEnd(text) };
+        var value = text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : WithoutLineEnd(text);
+        return new RowSettings(new() { [path] = value }, IsText: true) { Doubt = doubt };
     }
 
     private static string WithoutLineEnd(string text) => text.EndsWith('\n') ? text[..^1] : text;
@@ -83,7 +97,7 @@ internal static class RowReader
         }
     }
 
-    private static Dictionary<string, string?> Document(string path, string text)
+    private static RowSettings Document(string path, string text)
     {
         using var document = JsonDocument.Parse(text, _lenient);
         if (path.Length == 0 && document.RootElement.ValueKind != JsonValueKind.Object)
@@ -91,13 +105,13 @@ internal static class RowReader
             throw new FormatException("The row of the prefix itself must be a JSON object.");
         }
 
-        var values = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        Add(values, path, document.RootElement);
-        return values;
+        var settings = new RowSettings(new(StringComparer.OrdinalIgnoreCase), IsText: false);
+        Add(settings, path, document.RootElement);
+        return settings;
     }
 
     /// <summary>Gives each value the path and the text that it would have in appsettings.json.</summary>
-    private static void Add(Dictionary<string, string?> values, string path, JsonElement element)
+    private static void Add(RowSettings settings, string path, JsonElement element)
     {
         var below = path.Length == 0 ? "" : $"{path}:";
         switch (element.ValueKind)
@@ -105,33 +119,35 @@ internal static class RowReader
             case JsonValueKind.Object:
                 foreach (var member in element.EnumerateObject())
                 {
-                    Add(values, below + member.Name, member.Value);
+                    Add(settings, below + member.Name, member.Value);
                 }
 
                 break;
             case JsonValueKind.Array when element.GetArrayLength() == 0:
-                Set(values, path, "");
+                Set(settings, path, "");
                 break;
             case JsonValueKind.Array:
                 // Null marks the path as an array, so that it replaces an array of another row instead of merging.
-                Set(values, path, null);
+                Set(settings, path, null);
                 foreach (var (index, item) in element.EnumerateArray().Index())
                 {
-                    Add(values, $"{below}{index}", item);
+                    Add(settings, $"{below}{index}", item);
                 }
 
                 break;
             default:
-                Set(values, path, element.ValueKind == JsonValueKind.Null ? null : element.ToString());
+                Set(settings, path, element.ValueKind == JsonValueKind.Null ? null : element.ToString());
                 break;
         }
     }
 
-    private static void Set(Dictionary<string, string?> values, string path, string? value)
+    private static void Set(RowSettings settings, string path, string? value)
     {
-        if (!values.TryAdd(path, value) && values[path] != value)
+        if (settings.Values.TryGetValue(path, out var earlier) && earlier != value)
         {
-            throw new FormatException($"It has two values for '{path}'.");
+            settings.Doubt ??= $"It has two values for '{path}'.";
         }
+
+        settings.Values[path] = value;
     }
 }
