@@ -87,19 +87,26 @@ public sealed class SubscriptionCommandTests
         var made = await DefinitionAsync();
 
         await SayAsync(node, create);
-        await SayAsync(node, [.. create, "--hold", "5760m", "--on", "delete,update,insert"]);
+        await SayAsync(node, [.. create, "--no-replace", "--hold", "5760m", "--on", "delete,update,insert"]);
         var refused = PromptOf(node);
         Assert.Equal(
             ExitCodes.PreconditionFailed,
-            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m")
+            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m", "--no-replace")
         );
-        Assert.Contains("--or-change", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("differs in", refused.Error, StringComparison.Ordinal);
         Assert.Equal(made, await DefinitionAsync());
 
         await SayAsync(node, "create", "paid", "--hold", "5h", "--or-change");
         Assert.Equal(made.Replace("96h", "5h", StringComparison.Ordinal), await DefinitionAsync());
         await SayAsync(node, "create", "paid", "{}", "--or-change");
         Assert.DoesNotContain("push", await DefinitionAsync(), StringComparison.Ordinal);
+
+        await SayAsync(node, [.. create, "--format", "debezium", "--key-column"]);
+        Assert.Contains("\"keyColumn\":true", await DefinitionAsync(), StringComparison.Ordinal);
+        var replaced = PromptOf(node);
+        Assert.Equal(ExitCodes.Ok, await replaced.RunAsync(["--timeout", "2m", "subscription", .. create]));
+        Assert.Contains("which changed format, keyColumn", replaced.Error, StringComparison.Ordinal);
+        Assert.Equal(made, await DefinitionAsync());
 
         async Task<string> DefinitionAsync() =>
             (await node.GetAsync("/v1/subscriptions/paid")).Json.GetProperty("definition").GetRawText();

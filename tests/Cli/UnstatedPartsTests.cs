@@ -12,8 +12,10 @@ public sealed class UnstatedPartsTests
 
     [Theory]
     [InlineData("-c n:number", "\"w\":1,\"r\":1,\"sloppy\":true,", "")]
-    [InlineData("--leaderless", "", "")]
-    [InlineData("--leaderless w=2,r=2", "\"w\":2,\"r\":2,", "")]
+    [InlineData("--leaderless", "\"w\":1,\"r\":1,\"sloppy\":true,", "keeps w=1, r=1, sloppy.")]
+    [InlineData("--leaderless w=2,r=2", "\"w\":2,\"r\":2,\"sloppy\":true,", "keeps sloppy.")]
+    [InlineData("--leaderless reset", "", "")]
+    [InlineData("--leaderless w=2,reset", "\"w\":2,", "")]
     [InlineData("--leaderless w=2,r=2,sloppy", "\"w\":2,\"r\":2,\"sloppy\":true,", "")]
     [InlineData("--leaderless w=2", "\"w\":2,\"r\":1,\"sloppy\":true,", "keeps r=1, sloppy.")]
     [InlineData("--leaderless w=majority,sloppy=false", "\"r\":1,", "keeps r=1.")]

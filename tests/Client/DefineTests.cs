@@ -53,20 +53,35 @@ public sealed class DefineTests
     }
 
     [Fact]
-    public async Task Lower_quota_is_applied_by_Define_and_reported_by_Ensure()
+    public async Task Lower_quota_is_reported_by_Define_and_Ensure_and_set_by_Apply()
     {
         await using var node = await TestNode.LeaderAsync();
         using var client = new RaftClusterClient(node.Self.Url);
         _ = await client.Tables.DefineAsync("t", new TableDefinition { MaxRows = 100 }, cancellation: Cancellation);
         var lower = new TableDefinition { MaxRows = 1 };
 
+        var defined = await client.Tables.DefineAsync("t", lower, cancellation: Cancellation);
         var ensured = await client.Tables.EnsureAsync("t", lower, Cancellation);
+        Assert.Equal(["maxRows"], Assert.IsType<DefineResult.Defined>(defined).Kept);
         Assert.Equal(["maxRows"], Assert.IsType<DefineResult.Defined>(ensured).Kept);
         Assert.Equal(100, (await client.Tables.GetAsync("t", cancellation: Cancellation))!.MaxRows);
 
-        var defined = await client.Tables.DefineAsync("t", lower, cancellation: Cancellation);
-        Assert.Empty(Assert.IsType<DefineResult.Defined>(defined).Kept);
+        var applied = await client.Tables.ApplyAsync("t", lower, Cancellation);
+        Assert.Empty(Assert.IsType<DefineResult.Defined>(applied).Kept);
         Assert.Equal(1, (await client.Tables.GetAsync("t", cancellation: Cancellation))!.MaxRows);
+    }
+
+    [Fact]
+    public async Task Definition_of_a_shared_table_states_its_sites()
+    {
+        await using var node = await Cli.FakeNode.StartAsync();
+        _ = node.On("GET", "/v1/tables/t", 200, Shared, ("ETag", "\"3\""))
+            .On("PUT", "/v1/tables/t", 200, """{"revision":5}""", ("ETag", "\"5\""));
+        using var client = new RaftClusterClient(new Uri(node.Url));
+
+        _ = await client.Tables.DefineAsync("t", new TableDefinition { MaxBytes = 9 }, cancellation: Cancellation);
+
+        Assert.Equal("""["ap","eu"]""", JsonNode.Parse(node.Requests.Last().Body)!["sites"]!.ToJsonString());
     }
 
     [Theory]

@@ -50,6 +50,7 @@ internal static class SiteChecks
         findings.AddRange(
             sites.Warnings.Select(static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md"))
         );
+        findings.AddRange(sites.Unshared.Select(OfEndedSharing));
         if (sites.Conflicts > 0)
         {
             findings.Add(
@@ -134,6 +135,16 @@ internal static class SiteChecks
                 $"{site.Name} runs version {version}, and this site {sites.Version}"
             );
         }
+    }
+
+    /// <summary>An end that was requested in so many words is only a note, so that it changes no exit code.</summary>
+    private static Finding OfEndedSharing(UnsharedTable ended)
+    {
+        var what = FormattableString.Invariant($"the sharing of {ended.Table} ended at {ended.At:u}");
+        const string Advice = "Its writes no longer reach other sites. To share it again: raftctl table share";
+        return ended.Implied
+            ? Warning($"{what}, by a definition without sites", $"{Advice}. To confirm the end, state \"sites\":[].")
+            : new Finding(Severity.Note, Check, Node: null, what, Advice);
     }
 
     private static Finding Warning(string what, string advice) =>

@@ -35,6 +35,13 @@ public sealed record SiteList
         init;
     }
 
+    /// <summary>The tables whose sharing has ended in the last 24 hours.</summary>
+    public IReadOnlyList<UnsharedTable> Unshared
+    {
+        get => field ?? [];
+        init;
+    }
+
     /// <summary>The other sites, in order of name.</summary>
     public IReadOnlyList<SiteInfo> Items
     {
@@ -42,6 +49,12 @@ public sealed record SiteList
         init;
     }
 }
+
+/// <summary>A table whose sharing has ended.</summary>
+/// <param name="Table">Its name.</param>
+/// <param name="At">When the sharing ended at this site.</param>
+/// <param name="Implied">Whether a definition ended it by omitting its sites, and none has stated them since.</param>
+public sealed record UnsharedTable(string Table, DateTimeOffset At, bool Implied);
 
 /// <summary>Another cluster that tables are shared with.</summary>
 public sealed record SiteInfo

@@ -55,6 +55,9 @@ public sealed record SubscriptionDefinition
     /// <summary>The format of a webhook's events.</summary>
     public WebhookFormat? Format { get; init; }
 
+    /// <summary>With <see cref="WebhookFormat.Debezium"/>: whether a table's rows get their key as a column.</summary>
+    public bool? KeyColumn { get; init; }
+
     /// <summary>The webhook that gets the events; null when workers take them.</summary>
     public Webhook? Push { get; init; }
 }

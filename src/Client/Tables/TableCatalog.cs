@@ -6,8 +6,8 @@ namespace RaftCluster.Client;
 /// <summary>Creates, changes, lists and drops tables (<c>/v1/tables</c>).</summary>
 /// <remarks>
 /// There are three ways to define a table, and each creates a missing one. For an existing table, <c>DefineAsync</c>
-/// adds columns and applies settings, <c>EnsureAsync</c> only adds, and <c>ReplaceAsync</c> also drops what the
-/// definition lacks.
+/// and <c>EnsureAsync</c> only add, <c>ApplyAsync</c> also overrides settings, and <c>ReplaceAsync</c> also drops what
+/// the definition lacks.
 /// </remarks>
 public partial class TableCatalog
 {
@@ -34,9 +34,9 @@ public partial class TableCatalog
     /// versions may start in any order, and none removes a column, or narrows one, that another has added.
     /// </summary>
     /// <remarks>
-    /// The quotas and <see cref="TableDefinition.Leaderless"/> settings that the definition specifies are applied. An
-    /// existing table keeps its other settings, its homes and its sites, which <see cref="DefineResult.Defined.Kept"/>
-    /// lists. Use <see cref="EnsureAsync"/> to never override an operator's setting. A definition that was read from
+    /// An existing table keeps what an operator may have set: its <see cref="TableDefinition.Leaderless"/> settings,
+    /// its homes and its sites. A quota is raised, but never lowered. <see cref="DefineResult.Defined.Kept"/> lists the
+    /// settings that differ, and <see cref="ApplyAsync"/> overrides them. A definition that was read from
     /// the cluster, or one written with <see cref="Precondition.AtRevision"/>, replaces the existing one, as
     /// <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/> does. For <c>kv</c>, only
     /// <see cref="TableDefinition.MaxRows"/> and <see cref="TableDefinition.MaxBytes"/> can be defined.
@@ -90,7 +90,7 @@ public partial class TableCatalog
         ReadOnlyMemory<byte> definition,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => MergeAsync(name, definition, options, onlyAdds: false, cancellation);
+    ) => MergeAsync(name, definition, options, onlyAdds: true, cancellation);
 
     /// <summary>
     /// Creates a table, or adds the columns, sites and quotas that it lacks. An existing table keeps all its
@@ -110,6 +110,25 @@ public partial class TableCatalog
     {
         ArgumentNullException.ThrowIfNull(definition);
         return MergeAsync(name, Json(definition), options: null, onlyAdds: true, cancellation);
+    }
+
+    /// <summary>
+    /// Creates a table, or adds the columns and sites that it lacks and applies the quotas and
+    /// <see cref="TableDefinition.Leaderless"/> settings that the definition specifies, even if an operator has set
+    /// others. <see cref="DefineResult.Defined.Kept"/> lists the settings that still differ.
+    /// </summary>
+    /// <param name="name">The table's name.</param>
+    /// <param name="definition">Its columns, keys and settings.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException"><c>table-conflict</c>: existing rows would not fit.</exception>
+    public virtual Task<DefineResult> ApplyAsync(
+        string name,
+        TableDefinition definition,
+        CancellationToken cancellation = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(definition);
+        return MergeAsync(name, Json(definition), options: null, onlyAdds: false, cancellation);
     }
 
     /// <summary>

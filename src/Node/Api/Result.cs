@@ -147,8 +147,8 @@ internal abstract record Result
     public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
 
     /// <summary>
-    /// The linked sites, the sites that tables name but that have no link, and the numbers of open conflicts and lost
-    /// versions.
+    /// The linked sites, the sites that tables name but that have no link, the numbers of open conflicts and lost
+    /// versions, and the tables whose sharing has ended recently.
     /// </summary>
     public sealed record SitesListed(
         long Revision,
@@ -157,7 +157,8 @@ internal abstract record Result
         List<string> Unlinked,
         long Open,
         long Lost,
-        List<SiteWarning> Warnings
+        List<SiteWarning> Warnings,
+        List<Table> Unshared
     ) : Result;
 
     /// <summary>The versions of a row. <paramref name="RowRevision"/> is null unless the table is shared.</summary>

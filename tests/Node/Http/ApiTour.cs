@@ -114,6 +114,8 @@ internal static class ApiTour
         200 GET /v1/tables/s/rows/r?conflicts=true
         200 DELETE /v1/tables/s/rows/r
         200 GET /v1/tables/s
+        201 PUT /v1/tables/ended {"sites":["eu","us"]}
+        200 PUT /v1/tables/ended {"sites":[]}
         200 GET /v1/sites
         200 GET /v1/changes?from=1&table=s
         409 GET /v1/sites/eu/changes?from=1

@@ -45,7 +45,7 @@ internal static class SubscriptionCreateCommand
         ("--claim-for", "time", "claimFor", Shape.Text, "How long a worker's claim lasts (default: 30s)."),
         ("--retries", "times", "retries", Shape.Words, "The pauses between attempts, as 1s,1m,1h."),
         ("--on-failure", "what", "onFailure", Shape.Text, "After the last attempt: dead (default), or stop the key."),
-        ("--owner", "token", "owner", Shape.Text, "The token that may use it although it only reads (default: yours)."),
+        ("--owner", "token", "owner", Shape.Text, "The one token that may use it although it only reads."),
         ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers pull them."),
         (
             "--header",
@@ -75,15 +75,26 @@ internal static class SubscriptionCreateCommand
         };
         var change = new Option<bool>("--or-change")
         {
-            Description = "Changes a subscription that exists: the specified options, or with a definition all of it.",
+            Description = "Keeps what the options do not specify, if the subscription exists.",
+        };
+        var noReplace = new Option<bool>("--no-replace")
+        {
+            Description = "Exits with 3 if the subscription exists with another definition.",
+        };
+        var keyColumn = new Option<bool>("--key-column")
+        {
+            Description = "With --format debezium: adds the row's key to the columns of a table's rows.",
         };
         var command = new Command(
             "create",
-            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to retry."
+            "Makes a subscription, or replaces its definition. Prints a new webhook's signing secret, this once. "
+                + "It is safe to retry."
         )
         {
             file,
             change,
+            noReplace,
+            keyColumn,
         };
         var options = Array.ConvertAll(
             _options,
@@ -115,12 +126,17 @@ internal static class SubscriptionCreateCommand
                     }
                 }
 
+                if (context.Parsed.GetResult(keyColumn) is { Implicit: false })
+                {
+                    definition["keyColumn"] = context.Parsed.GetValue(keyColumn);
+                }
+
                 return await DefineAsync(
                     context,
                     subscription,
                     definition,
-                    isComplete: source is not null,
-                    mayChange: context.Parsed.GetValue(change)
+                    merges: source is null && context.Parsed.GetValue(change),
+                    mayReplace: !context.Parsed.GetValue(noReplace)
                 );
             }
         );
@@ -146,39 +162,42 @@ internal static class SubscriptionCreateCommand
     /// <param name="context">The command.</param>
     /// <param name="subscription">The subscription.</param>
     /// <param name="definition">What the command line specifies.</param>
-    /// <param name="isComplete">Whether that replaces the stored definition, instead of changing parts of it.</param>
-    /// <param name="mayChange">Whether <c>--or-change</c> was specified.</param>
+    /// <param name="merges">Whether that changes parts of the stored definition, instead of replacing it.</param>
+    /// <param name="mayReplace">Whether the stored definition may become another one.</param>
     private static async Task<int> DefineAsync(
         CommandContext context,
         SubscriptionClient subscription,
         JsonObject definition,
-        bool isComplete,
-        bool mayChange
+        bool merges,
+        bool mayReplace
     )
     {
+        var changed = "";
         if (await subscription.GetAsync(context.Cancellation) is { } existing)
         {
-            // Repeating the stored definition is a harmless retry, but a change needs --or-change.
             var stored = JsonNode.Parse(existing.Json)!["definition"]!.AsObject();
-            var changed = DefinitionJson.Differences(stored, definition);
-            if (changed.Count > 0 && !mayChange)
+            definition = merges ? DefinitionJson.Merge(stored, definition) : definition;
+            changed = string.Join(", ", DefinitionJson.Differences(stored, definition));
+            if (changed.Length > 0 && !mayReplace)
             {
                 return context.Fail(
                     ExitCodes.PreconditionFailed,
                     "precondition-failed",
-                    $"subscription '{existing.Name}' is there already, and differs in {string.Join(", ", changed)}",
-                    "Add --or-change to change it. That keeps what the options do not specify."
+                    $"subscription '{existing.Name}' is there already, and differs in {changed}"
                 );
-            }
-
-            if (!isComplete)
-            {
-                definition = DefinitionJson.Merge(stored, definition);
             }
         }
 
         var json = Encoding.UTF8.GetBytes(definition.ToJsonString());
         await ReportAsync(context, await subscription.DefineAsync(json, context.Cancellation));
+        if (changed.Length > 0 && !merges)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                $"raftctl: the definition was replaced, which changed {changed}. To keep what the options do not "
+                    + "specify, add --or-change."
+            );
+        }
+
         return ExitCodes.Ok;
     }
 

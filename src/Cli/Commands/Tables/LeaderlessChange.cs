@@ -12,12 +12,8 @@ internal sealed class LeaderlessChange
     // For each setting that the value names, the function that applies it.
     private readonly Dictionary<string, Func<LeaderlessOptions, LeaderlessOptions>> _changes = [];
 
-    /// <summary>
-    /// Whether the quorums are fully specified: by both w and r, or by the option without a value, which means
-    /// majorities. Such a change also turns sloppy off unless it names it, because a sloppy table would not guarantee
-    /// those quorums.
-    /// </summary>
-    private bool SpecifiesQuorums => _changes.Count == 0 || (_changes.ContainsKey("w") && _changes.ContainsKey("r"));
+    // Whether the value has the word "reset", so that the quorums which it does not name return to their defaults.
+    private bool _resetsQuorums;
 
     /// <summary>Reads the option's value; null after an error.</summary>
     internal static LeaderlessChange? Parse(ArgumentResult result)
@@ -26,13 +22,20 @@ internal sealed class LeaderlessChange
         var parsed = new LeaderlessChange();
         foreach (var part in result.Tokens.SelectMany(token => token.Value.Split(',', Split)))
         {
+            if (part == "reset")
+            {
+                parsed._resetsQuorums = true;
+                continue;
+            }
+
             var words = part.Split('=', 2);
             if (ChangeOf(words[0], words.ElementAtOrDefault(1) ?? "") is not { } change)
             {
                 result.AddError(
                     $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
                         + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
-                        + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults."
+                        + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults, and reset "
+                        + "the first three."
                 );
                 return null;
             }
@@ -47,18 +50,19 @@ internal sealed class LeaderlessChange
     internal LeaderlessOptions ApplyTo(LeaderlessOptions found)
     {
         // Null restores a default: a majority for W and R, and off for Sloppy.
-        var start = SpecifiesQuorums ? found with { W = null, R = null, Sloppy = null } : found;
+        var start = _resetsQuorums ? found with { W = null, R = null, Sloppy = null } : found;
         return _changes.Values.Aggregate(start, static (options, change) => change(options));
     }
 
     /// <summary>
-    /// For a change that names only some of w, r and sloppy, returns the others that the table keeps at a value other
-    /// than the default, such as <c>r=1</c>. The command reports them, because the user may not expect them to stay.
+    /// For a change that is empty, or names only some of w, r and sloppy, returns the others that the table keeps at a
+    /// value other than the default, such as <c>r=1</c>. The command reports them, because the user may not expect them
+    /// to stay.
     /// </summary>
     internal IEnumerable<string> UnchangedQuorumsOf(LeaderlessOptions found)
     {
         var touchesQuorums = _changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy");
-        if (SpecifiesQuorums || !touchesQuorums)
+        if (_resetsQuorums || (_changes.Count > 0 && !touchesQuorums))
         {
             yield break;
         }

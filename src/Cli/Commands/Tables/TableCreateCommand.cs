@@ -51,7 +51,8 @@ internal sealed class TableCreateCommand
         Description =
             "Makes a table without a leader, which any node reads and writes, "
             + "also while there is no leader: alone for "
-            + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members.",
+            + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members. "
+            + "With --or-change, 'reset' returns the quorums that it does not name to majorities.",
         HelpName = "terms",
         CustomParser = LeaderlessChange.Parse,
         Arity = ArgumentArity.ZeroOrOne,
@@ -199,7 +200,7 @@ internal sealed class TableCreateCommand
         {
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the table keeps {string.Join(", ", unchangedQuorums)}. "
-                    + $"Specify both w and r to replace all quorums."
+                    + "To restore the defaults, add the word reset to --leaderless."
             );
         }
 

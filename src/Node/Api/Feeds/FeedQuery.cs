@@ -13,6 +13,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     /// <summary>Whether each change is an event of its own, in Debezium's envelope.</summary>
     public bool IsDebezium { get; init; }
 
+    /// <summary>Whether that envelope adds the key to a table's rows.</summary>
+    public bool HasKeyColumn { get; init; }
+
     /// <summary>Where the initial rows continue; null if they start from the first.</summary>
     public SnapshotPosition? ResumeAt { get; init; }
 
@@ -109,7 +112,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public Feed Open(RequestContext request, long revision)
     {
         var node = request.Node;
-        var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster) : null;
+        var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster, HasKeyColumn) : null;
         return From == 0
             ? Feed.FromRows(node.Feeds, request.BudgetOwner, Filter, envelope, ResumeAt)
             : Feed.From(node.Feeds, request.BudgetOwner, Filter, FirstRevision(node.Store, revision), envelope);

@@ -1,4 +1,7 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -55,8 +58,19 @@ internal static class SiteListing
                     unlinked,
                     conflicts.Open,
                     conflicts.Lost.Values.Sum(),
-                    request.Node.Sites.Warnings.Find(rows)
+                    request.Node.Sites.Warnings.Find(rows),
+                    localSite is null ? [] : FindRecentlyUnshared(request.Node, rows)
                 );
             }
         );
+
+    /// <summary>The tables whose sharing has ended within a day, so that an unintended end is noticed.</summary>
+    private static List<Table> FindRecentlyUnshared(NodeServices node, IRowReader rows)
+    {
+        var since = UnixTime.ToMicroseconds(node.Time.GetUtcNow().AddDays(-1));
+        return
+        [
+            .. node.Definitions.All(rows, rows.Position.Revision).Where(table => table.Definition.SharingEnd?.Time > since),
+        ];
+    }
 }

@@ -111,6 +111,8 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
 
         // When the sharing ends, the columns keep their merge rules.
         definition = SharingChange.RetainMergeRules(rows, existing?.Definition, definition);
+        var now = UnixTime.ToMicroseconds(request.Node.Time.GetUtcNow());
+        definition = SharingChange.RecordEnd(existing?.Definition, definition, now, isImplied: !specified.HasSites);
         var wasShared = existing is { Definition.Sites.IsEmpty: false };
         _endsSharing = wasShared && definition.Sites.IsEmpty;
         CollectWarnings(request, rows, existing, requested, definition);
@@ -246,15 +248,16 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
 
     /// <summary>
-    /// Whether a definition without <c>sites</c> leaves the table shared. A caller that names the revision in If-Match
-    /// has read the definition, so it omits <c>sites</c> on purpose. Any other caller may be a service that defines its
-    /// table at each start, and knows nothing of the sharing.
+    /// Whether a definition without <c>sites</c> leaves the table shared. It ends the sharing only if that can be its
+    /// one purpose: the caller has read the definition, names its revision in If-Match, and changes nothing else. Any
+    /// other caller may be a migration or a starting service that knows nothing of the sharing.
     /// </summary>
-    private bool KeepsSharing(RequestContext request, TableDefinition before) =>
-        !before.Sites.IsEmpty
-        && !specified.HasSites
-        && specified.Definition.Leaderless is null
-        && request.Options is not { IfMatch.Any: false };
+    private bool KeepsSharing(RequestContext request, TableDefinition before)
+    {
+        var omitsSharing = !before.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
+        var namesRevision = request.Options is { IfMatch.Any: false };
+        return omitsSharing && !(namesRevision && SharingChange.OnlyLacksSharing(before, specified.Definition));
+    }
 
     /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
     private bool WantsPlacement(RequestContext request, LeaderlessSettings requested, int voters)

@@ -6,17 +6,15 @@ namespace RaftCluster.Node.Core.Changes;
 /// <summary>Which changes a reader wants.</summary>
 internal sealed class ChangeFilter
 {
-    /// <summary>
-    /// The system tables of subscriptions, which a reader gets only by naming them. Their keys begin with a
-    /// subscription's name, which a prefix matches only by accident, and a piece of a dead letter may have 1 MiB.
-    /// </summary>
-    private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
+    /// <summary>The bookkeeping of subscriptions, which a reader gets only by naming it.</summary>
+    private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.SubscriptionInfo);
 
     /// <summary>
-    /// The system tables of sites. Their keys begin with the name of a table or a site, which a prefix matches only by
-    /// accident. So a reader of all tables gets them only if it has no prefix.
+    /// The system tables whose keys begin with the name of a subscription, a table or a site, which a prefix matches
+    /// only by accident. So a reader of all tables gets them only if it has no prefix.
     /// </summary>
-    private static readonly byte[][] _ofSites = NamesOf(
+    private static readonly byte[][] _keyedByName = NamesOf(
+        SystemTables.Dead,
         SystemTables.Versions,
         SystemTables.Sites,
         SystemTables.Conflicts,
@@ -71,7 +69,7 @@ internal sealed class ChangeFilter
     private bool IsHidden(ReadOnlySpan<byte> table) =>
         IsAmong(table, _ofSubscriptions)
         || IsAmong(table, _ofAdministrators)
-        || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+        || (Prefix.Length > 0 && IsAmong(table, _keyedByName));
 
     private static bool IsSystemTable(ReadOnlySpan<byte> table) => table is [(byte)'$', ..];
 

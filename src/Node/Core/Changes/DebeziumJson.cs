@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>Writes changes in Debezium's envelope, as its JSON converter does without schemas.</summary>
 /// <param name="cluster">The cluster's name.</param>
-internal sealed class DebeziumJson(string cluster)
+/// <param name="hasKeyColumn">Whether the rows of all tables get their key as a column. Those of kv always do.</param>
+internal sealed class DebeziumJson(string cluster, bool hasKeyColumn)
 {
     /// <summary>The constant start of the member <c>source</c>. <see cref="Write"/> completes the object.</summary>
     private readonly byte[] _source = Encoding.UTF8.GetBytes(
@@ -51,20 +52,22 @@ internal sealed class DebeziumJson(string cluster)
     }
 
     /// <summary>
-    /// Writes a row with its key as an additional first member, because a sink finds a row by its columns. If the row
-    /// has a member of that name already, the key's name gets two underscores in front.
+    /// Writes a row, perhaps with its key as an additional first member, because a sink finds a row by its columns. If
+    /// the row has a member of that name already, the key's name gets two underscores in front.
     /// </summary>
-    private static void WriteRow(IBufferWriter<byte> output, in EventFields change, ReadOnlySpan<byte> row)
+    private void WriteRow(IBufferWriter<byte> output, in EventFields change, ReadOnlySpan<byte> row)
     {
+        // A row of kv is an envelope around its value, and has no members that a user has named.
+        var isKeyValue = change.Table.SequenceEqual("\"kv\""u8);
+
         // A row that is missing or is no object can't take a member.
-        if (row is not [(byte)'{', ..])
+        if (row is not [(byte)'{', ..] || !(isKeyValue || hasKeyColumn))
         {
             output.Write(row.IsEmpty ? "null"u8 : row);
             return;
         }
 
-        // A row of kv is an envelope around its value, and has no members that a user has named.
-        var isTaken = !change.Table.SequenceEqual("\"kv\""u8) && HasKeyMember(row);
+        var isTaken = !isKeyValue && HasKeyMember(row);
         WriteMember(output, isTaken ? "{\"__key\":"u8 : "{\"key\":"u8, change.Key);
         WriteMember(output, isTaken ? ",\"__key64\":"u8 : ",\"key64\":"u8, change.Key64);
 

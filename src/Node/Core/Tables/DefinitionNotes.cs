@@ -32,7 +32,10 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
 
         if (!request.HasSites && after.Sites.IsEmpty && before is { Sites.IsEmpty: false })
         {
-            warnings.Add("the table is no longer shared: a definition with If-Match is complete, and has no sites");
+            warnings.Add(
+                "the table is no longer shared: the definition has If-Match, and changes nothing except that it "
+                    + "omits sites"
+            );
         }
 
         if (request.Definition.Leaderless is not { } requested || after.Leaderless is not { } stored)

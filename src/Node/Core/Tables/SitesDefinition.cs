@@ -18,6 +18,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="IsHeld">Whether this site must hear from all others before it writes the rows whose home it is.</param>
 internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false);
 
+/// <summary>The end of a table's sharing at this cluster.</summary>
+/// <param name="Time">When it ended, in microseconds since 1970.</param>
+/// <param name="IsImplied">Whether a definition ended it by omitting <c>sites</c>, and none has stated them since.</param>
+internal sealed record SharingEnd(long Time, bool IsImplied);
+
 /// <summary>
 /// Reads, validates and writes the part of a definition that shares a table among several clusters:
 /// <code>
@@ -133,13 +138,21 @@ internal static class SitesDefinition
         };
 
     /// <summary>
-    /// Writes the member <c>sites</c>; nothing for a table that is not shared. With <paramref name="stored"/> it also
-    /// writes <c>sharing</c>, the local metadata that only a stored definition has.
+    /// Writes the member <c>sites</c> of a shared table. With <paramref name="stored"/> it also writes the local
+    /// metadata that only a stored definition has: <c>sharing</c>, or after its end <c>unshared</c>.
     /// </summary>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored)
     {
         if (definition.Sites.IsEmpty)
         {
+            if (stored && definition.SharingEnd is { } end)
+            {
+                json.WriteStartObject("unshared");
+                json.WriteNumber("time", end.Time);
+                json.WriteBoolean("implied", end.IsImplied);
+                json.WriteEndObject();
+            }
+
             return;
         }
 
@@ -179,6 +192,12 @@ internal static class SitesDefinition
                 sharing.TryGetProperty("held", out _)
             )
             : default;
+
+    /// <summary>Reads the member <c>unshared</c>, which only a stored definition has.</summary>
+    public static SharingEnd? StoredEnd(JsonElement definition) =>
+        definition.TryGetProperty("unshared", out var end)
+            ? new SharingEnd(end.GetProperty("time").GetInt64(), end.GetProperty("implied").GetBoolean())
+            : null;
 
     /// <summary>Reads the member <c>sites</c> of a stored definition.</summary>
     public static ImmutableArray<string> Stored(JsonElement definition) =>

@@ -34,6 +34,7 @@ internal static class StoredDefinition
             Conflicts = conflicts,
             Sites = SitesDefinition.Stored(root),
             Sharing = SitesDefinition.StoredSharing(root),
+            SharingEnd = SitesDefinition.StoredEnd(root),
             Homes = HomeDefinition.Stored(root),
         };
     }

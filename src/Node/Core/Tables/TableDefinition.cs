@@ -56,6 +56,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>This cluster's metadata about the sharing; meaningful only with <see cref="Sites"/>.</summary>
     public TableSharing Sharing { get; init; }
 
+    /// <summary>How its last sharing ended; null while it is shared, or if it never was.</summary>
+    public SharingEnd? SharingEnd { get; init; }
+
     /// <summary>
     /// Which site writes which key prefix; empty unless <see cref="Conflicts"/> is <see cref="ConflictRule.Home"/>.
     /// </summary>

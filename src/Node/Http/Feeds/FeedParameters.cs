@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Http.Feeds;
 internal static class FeedParameters
 {
     /// <summary>The query parameters of the feed, except for those that replace headers.</summary>
-    public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format", "resume"];
+    public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format", "key-column", "resume"];
 
     private static readonly (string Name, ChangeOperation Operation)[] _operations =
     [
@@ -39,6 +39,7 @@ internal static class FeedParameters
         ChangeOperation[] operations = [];
         long? last = null;
         var isDebezium = false;
+        var hasKeyColumn = false;
         SnapshotPosition? resumeAt = null;
         var problem =
             ReadFrom(in query, out var from)
@@ -47,6 +48,7 @@ internal static class FeedParameters
             ?? query.TakeBound("prefix", out prefix, table ?? TableNames.KeyValue)
             ?? ReadOperations(in query, out operations)
             ?? ReadFormat(in query, out isDebezium)
+            ?? query.TakeFlag("key-column", out hasKeyColumn)
             ?? ReadResume(in query, from, out resumeAt)
             ?? query.RejectUnknown(Parameters);
         if (problem is not null)
@@ -58,8 +60,9 @@ internal static class FeedParameters
         // also gets the name of the position's source, for error messages.
         var filter = new ChangeFilter(table, prefix, operations);
         feed = last is { } seen
-            ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter) { IsDebezium = isDebezium }
-            : new FeedQuery(from, "from", filter) { IsDebezium = isDebezium, ResumeAt = resumeAt };
+            ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter)
+            : new FeedQuery(from, "from", filter) { ResumeAt = resumeAt };
+        feed = feed with { IsDebezium = isDebezium, HasKeyColumn = hasKeyColumn };
         return null;
     }
 

@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Replication.Sites;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
@@ -24,7 +25,7 @@ internal static class SiteList
 
     public static ValueTask WriteResponseAsync(Call call, Result.SitesListed listed)
     {
-        var (revision, localSite, sites, unlinked, open, lost, warnings) = listed;
+        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
             localSite?.Name,
@@ -36,10 +37,14 @@ internal static class SiteList
             unlinked,
             localSite?.Format ?? PageFormats.First,
             [.. warnings.Select(static warning => warning.Text)],
+            [.. unshared.Select(static table => ToBody(table.Name, table.Definition.SharingEnd!))],
             [.. sites.Select(site => ToBody(site, call.Api.Time))]
         );
         return call.EndJsonAsync(body, ResponseJson.Default.SitesBody);
     }
+
+    private static UnsharedTableBody ToBody(string table, SharingEnd end) =>
+        new(table, UnixTime.FromMicroseconds(end.Time), end.IsImplied);
 
     private static SiteBody ToBody(SiteStatus site, TimeProvider time)
     {
@@ -123,7 +128,14 @@ internal sealed record SitesBody(
     [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
     [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
     [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
+    [Described("The tables whose sharing has ended in the last 24 hours.")] UnsharedTableBody[] Unshared,
     SiteBody[] Items
+);
+
+internal sealed record UnsharedTableBody(
+    string Table,
+    [Described("When the sharing ended at this site.")] DateTimeOffset At,
+    [Described("Whether a definition ended it by omitting sites, and none has stated them since.")] bool Implied
 );
 
 internal sealed record SiteBody(

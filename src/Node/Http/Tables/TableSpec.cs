@@ -128,7 +128,8 @@ internal static class TableSpec
                 ArrayOf(Text).Between(0, SitesDefinition.MaxSites),
                 "The clusters that share the table: each writes it, and has what the "
                     + "others write. It names two or more. An empty list ends the sharing. So does omitting "
-                    + "sites when If-Match names a revision; otherwise omitting it keeps the sharing."
+                    + "sites when If-Match names a revision and nothing else changes; otherwise omitting it keeps the "
+                    + "sharing."
             )
         )
     );

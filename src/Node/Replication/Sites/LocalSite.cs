@@ -92,7 +92,7 @@ internal sealed partial record LocalSite(
         var put = new Operation.Put(
             SystemTables.Tables,
             Encoding.UTF8.GetBytes(table),
-            DefinitionWriter.Stored(definition),
+            DefinitionWriter.Stored(SharingChange.RecordEnd(known?.Definition, definition, Now, isImplied: false)),
             SystemTables.ContentType
         );
 

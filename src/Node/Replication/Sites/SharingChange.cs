@@ -10,12 +10,37 @@ namespace RaftCluster.Node.Replication.Sites;
 /// (the first of the sites, where the definition is changed). A table is shared if its <c>Sites</c> are not empty.
 /// </summary>
 /// <remarks>
-/// <see cref="ValidateAndApply"/> decides among three cases: the sharing ends, starts, or continues. The other two
-/// public methods prepare a requested definition. <see cref="InheritSharing"/> is for one that does not mention sites,
-/// and <see cref="RetainMergeRules"/> for one that ends the sharing.
+/// <see cref="ValidateAndApply"/> decides among three cases: the sharing ends, starts, or continues. The other
+/// public methods prepare a requested definition. <see cref="OnlyLacksSharing"/> and <see cref="InheritSharing"/> are
+/// for one that does not mention sites, <see cref="RetainMergeRules"/> and <see cref="RecordEnd"/> for one that ends
+/// the sharing.
 /// </remarks>
 internal static class SharingChange
 {
+    /// <summary>Whether a definition is the stored one, apart from lacking its sites and perhaps its rules.</summary>
+    /// <param name="before">The current definition, which is shared.</param>
+    /// <param name="requested">A definition without <c>sites</c>.</param>
+    public static bool OnlyLacksSharing(TableDefinition before, TableDefinition requested) =>
+        SitesDefinition.IsSameShape(requested, SitesDefinition.Unshared(before))
+        || SitesDefinition.IsSameShape(requested, before);
+
+    /// <summary>Stamps a definition that ends a sharing, and carries that stamp over to later definitions.</summary>
+    /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="after">The new definition.</param>
+    /// <param name="now">The time, in microseconds since 1970.</param>
+    /// <param name="isImplied">Whether a request omits <c>sites</c>. One that states them confirms the end.</param>
+    public static TableDefinition RecordEnd(TableDefinition? before, TableDefinition after, long now, bool isImplied) =>
+        after with
+        {
+            SharingEnd = before switch
+            {
+                _ when !after.Sites.IsEmpty => null,
+                { Sites.IsEmpty: false } => new SharingEnd(now, isImplied),
+                { SharingEnd: { } earlier } => earlier with { IsImplied = earlier.IsImplied && isImplied },
+                _ => null,
+            },
+        };
+
     /// <summary>
     /// Completes a definition with the table's sharing: its sites, rules and homes. A service that defines its table at
     /// each start knows nothing of the sharing, and must not end it by accident.

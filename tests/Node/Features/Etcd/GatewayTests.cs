@@ -40,7 +40,10 @@ public sealed class GatewayTests
         var change = (await ReadAsync(socket)).GetProperty("result").GetProperty("events")[0];
         Assert.Equal(Base64("b"), change.GetProperty("kv").GetProperty("key").GetString());
         var negative = await AskAsync(socket, $"{{'create_request':{{'key':'{Base64("c")}','start_revision':-1}}}}");
-        Assert.True(negative.GetProperty("result").GetProperty("canceled").GetBoolean());
+        Assert.False(negative.GetProperty("result").TryGetProperty("canceled", out _));
+        await node.DoAsync("PUT /v1/kv/c x");
+        change = (await ReadAsync(socket)).GetProperty("result").GetProperty("events")[0];
+        Assert.Equal(Base64("c"), change.GetProperty("kv").GetProperty("key").GetString());
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, Cancellation);
         await Eventually.HoldsAsync("nobody follows changes", () => node.Node.Feeds.Readers == 0);
     }

@@ -38,10 +38,7 @@ public sealed class ShownRowTests : IAsyncLifetime
         Assert.Equal(Shown, (await _node.GetAsync($"{Table}/rows/u1")).Text);
         Assert.Equal(Shown, (await _node.DrainAsync(1))[0].Text("after"));
         Assert.Equal(Shown, (await ChangesAsync("from=0&table=users"))[0].Text("after"));
-        Assert.Equal(
-            """{"key":"u1",""" + Shown[1..],
-            (await EventsAsync("from=0&table=users&format=debezium"))[0].Text("after")
-        );
+        Assert.Equal(Shown, (await EventsAsync("from=0&table=users&format=debezium"))[0].Text("after"));
     }
 
     [Theory]
@@ -66,12 +63,13 @@ public sealed class ShownRowTests : IAsyncLifetime
     [InlineData("{}", """{"key":"k"}""")]
     [InlineData("""{"a":{"key":1}}""", """{"key":"k","a":{"key":1}}""")]
     [InlineData("""{"a":[1],"key":1}""", """{"__key":"k","a":[1],"key":1}""")]
-    public async Task Debezium_row_has_its_key_beside_its_own_members(string row, string shown)
+    public async Task Debezium_row_has_its_key_as_a_column_only_on_request(string row, string shown)
     {
         await _node.ExpectAsync(201, "PUT", "/v1/tables/t", "{}");
         await _node.ExpectAsync(201, "PUT", "/v1/tables/t/rows/k", row);
 
-        Assert.Equal(shown, (await EventsAsync("from=1&table=t&format=debezium"))[0].Text("after"));
+        Assert.Equal(row, (await EventsAsync("from=1&table=t&format=debezium"))[0].Text("after"));
+        Assert.Equal(shown, (await EventsAsync("from=1&table=t&format=debezium&key-column=true"))[0].Text("after"));
     }
 
     [Fact, Long]

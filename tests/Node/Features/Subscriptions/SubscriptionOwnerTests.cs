@@ -14,10 +14,9 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     private const string One = TestWorker.Path;
     private const string Queue = """{"table":"kv","prefix":"app/","retries":[]}""";
 
-    /// <summary>Each request that can end work, the one that removes the subscription last.</summary>
+    /// <summary>Each request that manages a subscription, the one that removes the subscription last.</summary>
     private static readonly (string Verb, string Path, string? Body)[] _uses =
     [
-        ("POST", "/take", null),
         ("POST", "/pause", null),
         ("POST", "/resume", null),
         ("DELETE", "/dead", null),
@@ -48,19 +47,51 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reader_sees_the_subscription_of_another_and_can_end_nothing()
+    public async Task Reader_sees_the_subscription_of_another_and_cannot_manage_it()
     {
         await _node.ExpectAsync(201, "PUT", One, Queue, Admin);
 
         await UseAllAsync(403, _reader);
 
-        await _node.ExpectAsync(403, "POST", $"{One}/settle", """{"claim":1}""", _reader);
-        await _node.ExpectAsync(403, "POST", $"{One}/extend", """{"claim":1}""", _reader);
         await _node.ExpectAsync(403, "PUT", One, """{"owner":"reader",""" + Queue[1..], _reader);
         await _node.ExpectAsync(200, "PUT", One, Queue, _reader);
         await _node.ExpectAsync(200, "GET", One, null, _reader);
         await _node.ExpectAsync(200, "GET", $"{One}/dead", null, _reader);
         await UseAllAsync(200, await TokenAsync("writer", "write"));
+    }
+
+    [Theory]
+    [InlineData("svc:mail")]
+    [InlineData("mail@shop")]
+    public async Task Every_reader_is_a_worker_until_an_owner_is_stated(string name)
+    {
+        var owner = await TokenAsync(name, "read");
+        await _node.ExpectAsync(201, "PUT", One, Queue, owner);
+        await _node.PutAsync("app/1", "v", Admin);
+        var taken = await TakeAsync(One);
+        var claim = $$"""{"claim":{{taken.Claim}} }""";
+        await _node.ExpectAsync(200, "POST", $"{One}/extend", claim, _reader);
+        await _node.ExpectAsync(200, "POST", $"{One}/settle", claim, _reader);
+
+        await _node.ExpectAsync(200, "PUT", One, $$"""{"owner":"{{name}}",""" + Queue[1..], owner);
+        await _node.ExpectAsync(200, "PUT", One, Queue, Admin);
+
+        await _node.ExpectAsync(403, "POST", $"{One}/take", null, _reader);
+        await _node.ExpectAsync(403, "POST", $"{One}/extend", claim, _reader);
+        await _node.ExpectAsync(403, "POST", $"{One}/settle", claim, _reader);
+        await _node.ExpectAsync(200, "POST", $"{One}/take", null, owner);
+    }
+
+    [Theory]
+    [InlineData("""{"token":"admin","hasQuota":false,"hasOwnIds":true}""", 200)]
+    [InlineData("""{"token":"mailer","hasQuota":true,"hasOwnIds":true}""", 403)]
+    public async Task Queue_of_0_4_0_stays_closed_unless_an_administrator_owns_it(string row, int status)
+    {
+        await _node.ExpectAsync(201, "PUT", One, Queue, Admin);
+        await _node.StoreOwnerAsync(One.Split('/')[^1], row);
+        await _node.ExpectAsync(200, "PUT", One, """{"hold":"1h",""" + Queue[1..], Admin);
+
+        await _node.ExpectAsync(status, "POST", $"{One}/take", null, _reader);
     }
 
     [Fact]

@@ -238,6 +238,24 @@ public sealed class WorkerTests
     }
 
     [Fact]
+    public async Task Feed_of_all_tables_has_dead_letters_unless_it_has_a_prefix()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SubscribeAsync("""{"retries":[]}""");
+        await node.PutAsync("a", "1");
+        await node.PutAsync("a", "2");
+        await node.FailAsync(await node.TakeAsync());
+        await node.DrainAsync(1);
+        var prefix = TestWorker.Path.Split('/')[^1];
+
+        var all = await node.GetAsync("/v1/changes?from=1", "Accept: application/json");
+        var some = await node.GetAsync($"/v1/changes?from=1&prefix={prefix}", "Accept: application/json");
+
+        Assert.Contains("$dead", all.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("$dead", some.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Pause_and_progress_outlast_a_changed_definition()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -1,6 +1,10 @@
+using RaftCluster.Cli;
 using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
 using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using DefinitionWriter = RaftCluster.Node.Core.Tables.DefinitionWriter;
+using TableDefinition = RaftCluster.Node.Core.Tables.TableDefinition;
 
 namespace RaftCluster.Tests.Node.Replication.Sites;
 
@@ -67,18 +71,57 @@ public sealed class DepartureTests
     }
 
     [Theory]
-    [InlineData("{}", "Idempotency-Key: a")]
-    [InlineData("{}")]
-    [InlineData("{}", "Idempotency-Key: a", "User-Agent: curl/8")]
-    [InlineData("""{"maxRows":1}""", "Idempotency-Key: a")]
-    public async Task Definition_at_a_revision_without_sites_ends_the_sharing(string body, params string[] headers)
+    [InlineData("""{"columns":[{"name":"n","type":"number"}]}""")]
+    [InlineData("""{"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""")]
+    public async Task Conditional_definition_that_only_omits_sites_ends_the_sharing(string body)
     {
         await using var eu = await StartAsync("eu");
-        var tag = (await eu.SendAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}"""))["ETag"];
-        var response = await eu.SendAsync("PUT", Table, body, [.. headers, $"If-Match: {tag}"]);
+        var tag = (await eu.SendAsync("PUT", Table, WithSum))["ETag"];
+        var response = await eu.SendAsync("PUT", Table, body, $"If-Match: {tag}");
 
         Assert.Equal((200, ""), (response.Status, await SitesAsync(eu)));
         Assert.Contains("no longer shared", response.Text, StringComparison.Ordinal);
+        Assert.Equal(Severity.Warning, Assert.Single(await EndedSharingsAsync(eu)).Severity);
+
+        // Only a definition that states the sites confirms the end.
+        await eu.WriteAsync("PUT", Table, """{"maxRows":5,""" + body[1..]);
+        Assert.Equal(Severity.Warning, Assert.Single(await EndedSharingsAsync(eu)).Severity);
+        await eu.WriteAsync("PUT", Table, """{"sites":[],""" + body[1..]);
+        Assert.Equal(Severity.Note, Assert.Single(await EndedSharingsAsync(eu)).Severity);
+    }
+
+    [Theory]
+    [InlineData("""{"columns":[{"name":"n","type":"number"},{"name":"note","type":"string","nullable":true}]}""")]
+    [InlineData("""{"columns":[{"name":"n","type":"number","default":0}]}""")]
+    [InlineData("""{"maxRows":1,"columns":[{"name":"n","type":"number"}]}""")]
+    [InlineData("""{"conflicts":"merge","columns":[{"name":"n","type":"number"}]}""")]
+    public async Task Conditional_definition_that_changes_more_keeps_the_sharing(string body)
+    {
+        await using var eu = await StartAsync("eu");
+        var tag = (await eu.SendAsync("PUT", Table, WithSum))["ETag"];
+        var response = await eu.SendAsync("PUT", Table, body, $"If-Match: {tag}");
+
+        Assert.Equal((200, "eu us"), (response.Status, await SitesAsync(eu)));
+        Assert.Equal("""["sites"]""", response.Json.GetProperty("kept").GetRawText());
+    }
+
+    [Fact]
+    public async Task Doctor_shows_an_ended_sharing_at_both_sites_for_a_day()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+
+        await eu.WriteAsync("PUT", Table, """{"sites":[]}""");
+        await HasSitesAsync(us, "");
+
+        Assert.Equal(Severity.Note, Assert.Single(await EndedSharingsAsync(eu)).Severity);
+        Assert.Equal(Severity.Note, Assert.Single(await EndedSharingsAsync(us)).Severity);
+
+        var yesterday = SitePageBuilder.Now(eu.Time) - TimeSpan.MicrosecondsPerDay;
+        var earlier = DefinitionWriter.Stored(TableDefinition.Free with { SharingEnd = new(yesterday, false) });
+        await ProposeAsync(eu, new Operation.Put(SystemTables.Tables, "t"u8.ToArray(), earlier, SystemTables.ContentType));
+        Assert.Empty(await EndedSharingsAsync(eu));
     }
 
     [Theory]
@@ -266,5 +309,12 @@ public sealed class DepartureTests
             (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", "If-None-Match: *", "Raft-Wait: 60s")).Status
         );
         await ap.SetAsync("2", "{}");
+    }
+
+    private static async Task<IEnumerable<Finding>> EndedSharingsAsync(Http.TestNode site)
+    {
+        using var client = new RaftCluster.Client.RaftClusterClient(site.Self.Url);
+        var sites = await client.Sites.ListAsync(TestContext.Current.CancellationToken);
+        return SiteChecks.Of(sites).Where(static one => one.What.StartsWith("the sharing of t", StringComparison.Ordinal));
     }
 }

@@ -79,7 +79,7 @@ internal sealed partial class WatchStream
             return;
         }
 
-        // With an id of 0 the node chooses one, and with a start revision of 0 the watch starts at the next change.
+        // With an id of 0 the node chooses one, and without a positive revision the watch starts at the next change.
         var id = request.WatchId != 0 ? request.WatchId : TakeFreeId();
         var start = request.StartRevision > 0 ? request.StartRevision : currentRevision + 1;
         var watch = new Watch(_hub, id, request, start, wake: MakeDue, call.BudgetOwner)
@@ -108,11 +108,6 @@ internal sealed partial class WatchStream
         if (call.CheckRead(keys) is not null)
         {
             return _deniedReason;
-        }
-
-        if (request.StartRevision < 0)
-        {
-            return EtcdStatus.Compacted.Text;
         }
 
         if (_watches.Count >= EtcdLimits.MaxWatches)

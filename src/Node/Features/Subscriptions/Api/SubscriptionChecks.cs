@@ -3,6 +3,19 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
+/// <summary>What a request does with a subscription.</summary>
+internal enum SubscriptionUse
+{
+    /// <summary>It shows the status or the dead letters.</summary>
+    Read,
+
+    /// <summary>It takes or settles events, or extends a claim.</summary>
+    Work,
+
+    /// <summary>It changes, pauses, resumes, replays or deletes the subscription, or discards its dead letters.</summary>
+    Manage,
+}
+
 /// <summary>
 /// Access checks and errors for requests that name a subscription. A null caller means that no token is required, so it
 /// may do everything.
@@ -20,16 +33,23 @@ internal static class SubscriptionChecks
                 ?? RequestAccess.CheckFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
 
     /// <summary>
-    /// Checks that a caller who may see a subscription may also claim its events, or change it. Both can discard work
-    /// that others rely on, so they need its owner, or a token that could delete the rows as well.
+    /// Checks that a caller who may see a subscription may also use it. That can discard work which others rely on, so
+    /// it needs the owner, or a token that could delete the rows as well. Any reader may be a worker until an owner is
+    /// stated.
     /// </summary>
     public static Problem? AuthorizeUse(
         Caller? caller,
         string name,
         SubscriptionDefinition definition,
-        SubscriptionOwner owner
+        SubscriptionOwner owner,
+        SubscriptionUse use
     )
     {
+        if (use == SubscriptionUse.Read || (use == SubscriptionUse.Work && !owner.IsExclusive))
+        {
+            return null;
+        }
+
         // A subscription has no owner's token if it was made while the nodes required none.
         if (caller is null || owner.Token is null || owner.Token == caller.Name || MayWrite(caller, definition))
         {

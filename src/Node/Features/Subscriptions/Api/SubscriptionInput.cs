@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
@@ -63,15 +63,16 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : defaults.Retries,
             StopsOnFailure = IsSecondChoice(reader, "onFailure", "dead", "stop"),
             Format = (EventFormat)ReadChoiceIndex(reader, "format", SubscriptionDefinition.Formats),
+            KeyColumn = reader.Has("keyColumn") ? reader.Flag("keyColumn") : null,
             Push = push?.Target,
         };
 
         // HighestRaise is the highest revision that a cluster can be raised to.
         var from = reader.Integer("from", min: 0, max: Operation.Compact.HighestRaise);
         input = new SubscriptionInput(definition, from, push) { Owner = reader.Text("owner") };
-        if (input.Owner is { } owner && !NodeName.IsValid(owner))
+        if (input.Owner is { } owner && !TokenName.IsValid(owner))
         {
-            reader.Fail("owner", $"is no name of a token: {NodeName.Form}");
+            reader.Fail("owner", $"is no name of a token: {TokenName.Form}");
         }
 
         // This records an error for any member that was not read above.
@@ -178,6 +179,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
             { By: not null, HasTotalOrder: true } => new("by", "does not go with the order total"),
             { Push: null, Format: not EventFormat.Json } => new("format", "needs push: workers take plain JSON"),
+            { KeyColumn: true, Format: not EventFormat.Debezium } => new("keyColumn", "needs the format debezium"),
             _ => null,
         };
     }

@@ -170,19 +170,29 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     /// <summary>The owner to store; null when the stored one stays.</summary>
     private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
     {
-        var isUnchanged = stored is not null && (input.Owner ?? stored.Token) == stored.Token;
-        if (isUnchanged || !CanStoreOwnerAndStart(request))
+        if (!CanStoreOwnerAndStart(request))
         {
             return null;
+        }
+
+        if (stored is not null && (input.Owner ?? stored.Token) == stored.Token)
+        {
+            // Naming the creator makes it the only reader that may take events.
+            return input.Owner is null || stored.IsExclusive ? null : stored with { IsStated = true };
         }
 
         var token = input.Owner ?? request.Caller?.Name;
         // Dead letters count against the owner's quota, unless an administrator owns the subscription itself.
         var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
         // A new subscription gets event ids that differ from those of all others. An existing one keeps the form of its
-        // ids, because its receivers already know them.
-        var hasOwnIds = stored?.HasOwnIds ?? true;
-        return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, hasOwnIds);
+        // events, because its receivers already know it.
+        var basis = stored ?? SubscriptionOwner.None with { HasOwnIds = true, MadeWith = EntryCodec.Format };
+        return basis with
+        {
+            Token = token,
+            HasQuota = token is not null && !isAdmin,
+            IsStated = input.Owner is not null,
+        };
     }
 
     private Problem? CheckNew(Caller? caller, IRowReader rows)

@@ -33,7 +33,7 @@ internal static class SubscriptionRequests
             name,
             async (subscription, cancellation) => await SaveAndGetStatusAsync(subscription, cancellation),
             confirmsLeadership: true,
-            isReadOnly: true
+            use: SubscriptionUse.Read
         );
 
     public static ValueTask PauseAsync(RequestContext request, string name) =>
@@ -124,7 +124,7 @@ internal static class SubscriptionRequests
                 name,
                 (subscription, _) => new(Read(subscription)),
                 confirmsLeadership: true,
-                isReadOnly: true
+                use: SubscriptionUse.Read
             );
         }
         finally
@@ -150,16 +150,14 @@ internal static class SubscriptionRequests
     /// <param name="confirmsLeadership">
     /// Whether the leader first confirms its leadership. A step that saves needs no separate confirmation.
     /// </param>
-    /// <param name="isReadOnly">
-    /// Whether the step only reads the subscription, which every reader of its rows may do.
-    /// </param>
+    /// <param name="use">What the step does, which decides who may request it.</param>
     public static ValueTask RunAsync(
         RequestContext request,
         string name,
         SubscriptionStep step,
         ReadOnlyMemory<byte> body = default,
         bool confirmsLeadership = false,
-        bool isReadOnly = false
+        SubscriptionUse use = SubscriptionUse.Manage
     )
     {
         var manager = request.Node.Get<SubscriptionManager>();
@@ -179,7 +177,7 @@ internal static class SubscriptionRequests
 
             var rejection = subscription is null
                 ? SubscriptionChecks.Absent(name)
-                : Authorize(context.Caller, subscription, isReadOnly);
+                : Authorize(context.Caller, subscription, use);
             var result = rejection is null ? await step(subscription!, cancellation) : new Result.Rejected(rejection);
             if (result is Result.Rejected && !confirmsLeadership)
             {
@@ -195,20 +193,10 @@ internal static class SubscriptionRequests
         }
     }
 
-    /// <summary>
-    /// Checks that a caller may see a subscription. Unless it only reads, it must also be allowed to change it and to
-    /// claim its events, as the token that created it (<c>Owner</c>) is. Returns the error, or null.
-    /// </summary>
-    public static Problem? Authorize(Caller? caller, Subscription subscription, bool isReadOnly)
-    {
-        var problem = SubscriptionChecks.Authorize(caller, subscription.Definition);
-        if (problem is not null || isReadOnly)
-        {
-            return problem;
-        }
-
-        return SubscriptionChecks.AuthorizeUse(caller, subscription.Name, subscription.Definition, subscription.Owner);
-    }
+    /// <summary>Checks that a caller may see a subscription, and use it so. Returns the error, or null.</summary>
+    public static Problem? Authorize(Caller? caller, Subscription subscription, SubscriptionUse use) =>
+        SubscriptionChecks.Authorize(caller, subscription.Definition)
+        ?? SubscriptionChecks.AuthorizeUse(caller, subscription.Name, subscription.Definition, subscription.Owner, use);
 
     /// <returns>Null if this node no longer leads, or a save has failed, so that the request is tried again.</returns>
     private static async ValueTask<Result?> TryListAsync(RequestContext request, CancellationToken cancellation)

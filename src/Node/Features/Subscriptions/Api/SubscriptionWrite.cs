@@ -44,7 +44,7 @@ internal abstract class SubscriptionWrite(string name) : Write
         if (existing is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
-            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, existing.Definition, owner);
+            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, existing.Definition, owner, SubscriptionUse.Manage);
         }
 
         if (rejection is not null)

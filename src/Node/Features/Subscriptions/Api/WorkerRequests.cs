@@ -42,7 +42,7 @@ internal static class WorkerRequests
         Delivery? claimed = null;
         try
         {
-            await SubscriptionRequests.RunAsync(request, name, StepAsync);
+            await SubscriptionRequests.RunAsync(request, name, StepAsync, use: SubscriptionUse.Work);
         }
         finally
         {
@@ -96,7 +96,7 @@ internal static class WorkerRequests
                 );
                 _ = await subscription.WaitAsync(end.Token);
                 var revoked =
-                    recheck() ?? SubscriptionRequests.Authorize(request.Caller, subscription, isReadOnly: false);
+                    recheck() ?? SubscriptionRequests.Authorize(request.Caller, subscription, SubscriptionUse.Work);
                 if (revoked is not null)
                 {
                     return new Result.Rejected(revoked);
@@ -123,7 +123,7 @@ internal static class WorkerRequests
         reader.End();
         return reader.Fault is { } fault
             ? request.RejectAsync(Rejections.OfInput(fault))
-            : SubscriptionRequests.RunAsync(request, name, StepAsync, body);
+            : SubscriptionRequests.RunAsync(request, name, StepAsync, body, use: SubscriptionUse.Work);
 
         async ValueTask<Result?> StepAsync(Subscription subscription, CancellationToken cancellation)
         {
@@ -184,7 +184,8 @@ internal static class WorkerRequests
                 name,
                 (subscription, _) => new(Extend(subscription)),
                 body,
-                confirmsLeadership: true
+                confirmsLeadership: true,
+                use: SubscriptionUse.Work
             );
 
         Result Extend(Subscription subscription)

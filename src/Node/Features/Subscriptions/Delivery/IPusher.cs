@@ -23,6 +23,9 @@ internal interface IDeliveries
 
     PushSecrets Secrets { get; }
 
+    /// <summary>Whether Debezium's envelope adds the key to a table's rows.</summary>
+    bool HasKeyColumn { get; }
+
     /// <summary>Waits until <see cref="TryNext"/> may have events.</summary>
     /// <returns>False when the wait was cancelled, or pushing has ended.</returns>
     ValueTask<bool> WaitForNextAsync(CancellationToken cancellation);

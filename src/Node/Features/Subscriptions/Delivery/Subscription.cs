@@ -125,6 +125,9 @@ internal sealed partial class Subscription : IDeliveries
 
     public SubscriptionOwner Owner { get; }
 
+    // Release 0.4.0 always adds that column, so the receivers of its subscriptions may rely on it.
+    public bool HasKeyColumn => Definition.KeyColumn ?? Owner.IsOfStateVersion6;
+
     public EventIds Ids { get; }
 
     /// <summary>

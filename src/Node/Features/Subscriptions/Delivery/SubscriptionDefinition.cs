@@ -89,6 +89,9 @@ internal sealed record SubscriptionDefinition
 
     public EventFormat Format { get; init; }
 
+    /// <summary>Whether Debezium's envelope adds the key to a table's rows; null if the request does not say.</summary>
+    public bool? KeyColumn { get; init; }
+
     /// <summary>The receiver; null when workers take the events.</summary>
     public PushTarget? Push { get; init; }
 
@@ -149,6 +152,7 @@ internal sealed record SubscriptionDefinition
             Retries = [.. stored.Retries.Select(TimeOf)],
             StopsOnFailure = stored.OnFailure == "stop",
             Format = (EventFormat)Array.IndexOf(Formats, stored.Format),
+            KeyColumn = stored.KeyColumn,
             Push = stored.Push is { } push
                 ? new PushTarget(
                     new Uri(push.Url),
@@ -178,6 +182,7 @@ internal sealed record SubscriptionDefinition
             [.. Retries.Select(Duration.Format)],
             StopsOnFailure ? "stop" : "dead",
             Formats[(int)Format],
+            KeyColumn,
             Push is null
                 ? null
                 : new StoredPush(
@@ -214,6 +219,7 @@ internal sealed record StoredSubscription(
     string[] Retries,
     string OnFailure,
     string Format,
+    bool? KeyColumn,
     StoredPush? Push
 );
 

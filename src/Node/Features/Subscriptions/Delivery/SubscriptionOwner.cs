@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -16,6 +17,27 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </param>
 internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasOwnIds)
 {
+    /// <summary>Whether a request has named the owner. Otherwise it is the subscription's creator.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsStated { get; init; }
+
+    /// <summary>
+    /// The newest state version of the release that made the row. Release 0.4.0 writes none, and ignores this member
+    /// and <see cref="IsStated"/>.
+    /// </summary>
+    public int? MadeWith { get; init; }
+
+    /// <summary>
+    /// Whether other readers must not take its events. A row of release 0.4.0 does not say whether its owner was
+    /// stated, so it stays closed to them unless an administrator created it for nobody else.
+    /// </summary>
+    [JsonIgnore]
+    public bool IsExclusive => IsStated || (MadeWith is null && HasQuota);
+
+    /// <summary>Whether release 0.4.0 created the subscription.</summary>
+    [JsonIgnore]
+    public bool IsOfStateVersion6 => HasOwnIds && MadeWith is null;
+
     /// <summary>Represents a missing row.</summary>
     public static SubscriptionOwner None { get; } = new(Token: null, HasQuota: false, HasOwnIds: false);
 

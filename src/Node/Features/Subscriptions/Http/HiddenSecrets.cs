@@ -26,6 +26,7 @@ internal static class HiddenSecrets
         "retries",
         "onFailure",
         "format",
+        "keyColumn",
         "dead",
         "timeout",
         "concurrency",

@@ -68,6 +68,7 @@ internal static class SubscriptionSpec
             "After the last attempt: a dead letter, or the key waits."
         ),
         Optional("format", Words(SubscriptionDefinition.Formats).Default("json"), "How a push renders its events."),
+        Optional("keyColumn", Bool, "With the format debezium: adds the row's key to the columns of a table's rows."),
     ];
 
     private static readonly Schema _newSubscription = Named(
@@ -82,7 +83,8 @@ internal static class SubscriptionSpec
                 Optional(
                     "owner",
                     Text,
-                    "The token that owns it; only an admin may name another. By default, its creator or current owner."
+                    "The token that owns it; only an admin may name another. By default, its creator or current owner. "
+                        + "Once it is stated, other tokens that only read can't take events."
                 ),
                 Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
             ])

@@ -17,7 +17,8 @@ internal readonly record struct PushBody(string Id, string ContentType, ReadOnly
 /// <param name="inBatches">
 /// Whether every body is a list, even of one event, so that a receiver gets only one shape.
 /// </param>
-internal sealed class PushBodies(EventFormat format, string cluster, bool inBatches)
+/// <param name="hasKeyColumn">Whether Debezium's envelope adds the key to a table's rows.</param>
+internal sealed class PushBodies(EventFormat format, string cluster, bool inBatches, bool hasKeyColumn)
 {
     /// <summary>An estimate of what a format adds around one event. It only sizes the buffer.</summary>
     private const int EnvelopeBytes = 384;
@@ -28,7 +29,7 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
     /// </summary>
     private const int BytesPerKeyByte = 15;
 
-    private readonly DebeziumJson _debezium = new(cluster);
+    private readonly DebeziumJson _debezium = new(cluster, hasKeyColumn);
     private readonly CloudEventJson _cloudEvents = new(cluster);
 
     /// <summary>Makes the body for one event, or for a batch.</summary>

@@ -114,6 +114,28 @@ public sealed class PushTests : IAsyncLifetime
         Assert.Equal(deleted.Revision, source.GetProperty("revision").GetInt64());
     }
 
+    [Theory]
+    [InlineData("", false, """{"n":1}""")]
+    [InlineData(""","keyColumn":true""", false, """{"key":"k","n":1}""")]
+    [InlineData("", true, """{"key":"k","n":1}""")]
+    [InlineData(""","keyColumn":false""", true, """{"n":1}""")]
+    public async Task Debezium_row_has_its_key_if_asked_or_made_by_0_4_0(string members, bool isEarlier, string row)
+    {
+        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
+        await _node.ExpectAsync(201, "PUT", "/v1/tables/t", "{}");
+        await DefineAsync();
+        if (isEarlier)
+        {
+            await _node.StoreOwnerAsync("hook", """{"hasQuota":false,"hasOwnIds":true}""");
+        }
+
+        var definition = $$"""{"push":{"url":"{{_receiver.Url}}","timeout":"5m"},"format":"debezium"{{members}} }""";
+        await _node.ExpectAsync(200, "PUT", Path, definition);
+        await _node.ExpectAsync(201, "PUT", "/v1/tables/t/rows/k", """{"n":1}""");
+
+        Assert.Equal(row, (await _receiver.NextAsync()).Json.GetProperty("after").GetRawText());
+    }
+
     [Fact]
     public async Task Failing_event_keeps_its_id_and_its_dead_letter_only_the_status()
     {
