@@ -91,7 +91,16 @@ public sealed class SubscriptionCommandTests
         var refused = PromptOf(node);
         Assert.Equal(
             ExitCodes.PreconditionFailed,
-            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m", "--no-replace")
+            await refused.RunAsync(
+                "--timeout",
+                "2m",
+                "subscription",
+                "create",
+                "paid",
+                "--retries",
+                "1m",
+                "--no-replace"
+            )
         );
         Assert.Contains("differs in", refused.Error, StringComparison.Ordinal);
         Assert.Equal(made, await DefinitionAsync());

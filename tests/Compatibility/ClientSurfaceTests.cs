@@ -26,6 +26,9 @@ public sealed class ClientSurfaceTests
     [InlineData("0.3.0", "RaftCluster.Extensions.Configuration")]
     [InlineData("0.3.0", "DistributedLock.RaftCluster")]
     [InlineData("0.3.0", "RaftCluster.Testing")]
+    [InlineData("0.4.0", "client", "RaftCluster.Client")]
+    [InlineData("0.4.0", "RaftCluster.Replica")]
+    [InlineData("0.4.0", "RaftCluster.Extensions.Configuration")]
     public void Every_public_type_and_member_of_a_release_is_there(
         string version,
         string file,

@@ -7,13 +7,15 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-RELEASES = {version: HERE / version for version in ("0.1.0", "0.2.0", "0.3.0")}
+COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32"}
+RELEASES = {version: HERE / version for version in COMMITS}
 ADMIN_TOKEN = "compat-admin-token-0123456789"
 # The stored nodes of 0.1.0 know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
-# Those of 0.3.0: three voters and two learners of the site eu, one node of the site us, and the webhooks' receiver.
+# Those of 0.3.0 and 0.4.0: three voters and up to two learners of the site eu, one node of the site us, and the
+# webhooks' receiver.
 PORTS_WITH_LEARNERS = {
     name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
 WEBHOOK_PORT = 24890

@@ -1,6 +1,7 @@
 """Opens what version 0.3.0 stored: also subscriptions, webhooks, documents, a device's file and the packages' rows."""
 import base64
 import contextlib
+import functools
 import hashlib
 import hmac
 import http.server
@@ -50,10 +51,13 @@ def receiving():
 class Features(Record):
     """Besides HTTP requests, the record has questions of other kinds."""
 
-    def __init__(self, programs, folder):
-        super().__init__(RELEASE, PORTS)
-        self.programs, self.folder = programs, folder
-        self.program = packages.build(RELEASE / "program.cs.txt", folder / "program")
+    def __init__(self, programs, folder, release=RELEASE):
+        super().__init__(release, PORTS)
+        self.programs, self.folder, self.release = programs, folder, release
+
+    @functools.cached_property
+    def program(self):
+        return packages.build(self.release / "program.cs.txt", self.folder / "program")
 
     def changing(self, status):
         of_problems = {"revision", "title", "traceId", "leader", "instance"} if status >= 400 else set()

@@ -47,7 +47,8 @@ def check_api(programs, folder):
         site_tokens = folder / "site-tokens"
         site_tokens.write_text(f"eu {ADMIN_TOKEN}\nus {ADMIN_TOKEN}\n")
         options = ["--site-tokens", site_tokens, "--etcd-metrics"]
-        eu = cluster.start_without_leader(3, "--site", "eu", "--backup-folder", folder / "backups", *options).values()
+        archive = ["--backup-folder", folder / "backups", "--archive-every", "1s"]
+        eu = cluster.start_without_leader(3, "--site", "eu", *archive, *options).values()
         cluster.elect()
         us = cluster.start("n4", "--site", "us", *options)
         yield from missing("http", openapi.promises(get(cluster.ports[0], "/openapi.json")))
@@ -60,6 +61,7 @@ def check_api(programs, folder):
             for request in REQUESTS:
                 ask(port, *request)
             get(port, "/v1/changes?from=1&wait=30s")
+        exceed_a_limit(us)
         seen = set()
 
         def has_all_metrics():
@@ -70,6 +72,12 @@ def check_api(programs, folder):
             editor.texts()
             wait("all metrics", has_all_metrics)
         yield from missing("metrics", seen)
+
+
+def exceed_a_limit(port):
+    token = json.loads(ask(port, "PUT", "/v1/tokens/slow", '{"role":"read","limits":{"requests":1}}')[2])["token"]
+    reads = json.dumps({"then": [{"op": "get", "key": "a"}] * 100})
+    wait("a rejection", lambda: ask(port, "POST", "/v1/txn", reads, {"Authorization": f"Bearer {token}"})[0] == 429)
 
 
 def etcd_paths(port):

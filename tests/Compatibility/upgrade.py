@@ -27,6 +27,8 @@ REQUESTS = [
     ("POST", "/v1/txn", '{"then":[{"op":"append","key":"appended","value":"a"}]}'),
     ("PUT", "/v1/subscriptions/jobs", '{"prefix":"leased"}'),
     ("POST", "/v1/subscriptions/jobs/take?worker=w", None),
+    ("PUT", "/v1/subscriptions/owned", '{"prefix":"leased","owner":"worker"}'),
+    ("POST", "/v1/subscriptions/owned/take?worker=w", None),
 ]
 
 

@@ -42,7 +42,8 @@ public sealed partial class LinkTests
     {
         // Runbooks, decisions and formats are listed by their folders.
         var pages = Page
-            .All.Select(page => page.Path.Split('/'))
+            .All.Where(page => !page.IsRedirect)
+            .Select(page => page.Path.Split('/'))
             .Where(path => path is ["docs", not "README.md"] or ["docs", not "runbooks", _])
             .Select(path => string.Join('/', path[1..]));
         var index = Page.Read("docs/README.md").Text;
@@ -60,7 +61,23 @@ public sealed partial class LinkTests
         ).ToList();
 
         Assert.Contains(named, name => name.Path.StartsWith("src/", StringComparison.Ordinal));
-        Assert.All(named, name => Assert.True(File.Exists(Path.Combine(Repository.Root, name.Page))));
+        Assert.All(named, name => Assert.False(Page.Read(name.Page).IsRedirect));
+    }
+
+    [Fact]
+    public void Every_page_of_an_earlier_release_is_still_at_its_path()
+    {
+        var paths = Directory
+            .EnumerateFiles(
+                Path.Combine(Repository.Root, "tests/Compatibility"),
+                "pages.txt",
+                SearchOption.AllDirectories
+            )
+            .SelectMany(File.ReadLines)
+            .ToList();
+
+        Assert.NotEmpty(paths);
+        Assert.All(paths, path => Assert.True(File.Exists(Path.Combine(Repository.Root, path))));
     }
 
     private static bool IsThere(Page page, string target)

@@ -8,22 +8,27 @@ namespace RaftCluster.Tests.Documentation;
 /// <param name="Text">All of it.</param>
 internal sealed partial record Page(string Path, string Text)
 {
+    private static readonly string[] _topPages = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md"];
+
     /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
-    public static IReadOnlyList<Page> All { get; } =
-    [
-        .. new[] { "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md" }
-            .Concat(
-                Directory
-                    .EnumerateFiles(
-                        System.IO.Path.Combine(Repository.Root, "docs"),
-                        "*.md",
-                        SearchOption.AllDirectories
-                    )
-                    .Select(file => System.IO.Path.GetRelativePath(Repository.Root, file).Replace('\\', '/'))
-                    .Order(StringComparer.Ordinal)
-            )
-            .Select(Read),
-    ];
+    public static IReadOnlyList<Page> All { get; } = Of(Repository.Root);
+
+    /// <summary>Whether it only leads from the path that a page had in an earlier release to today's.</summary>
+    public bool IsRedirect => Text.StartsWith("This page has moved", StringComparison.Ordinal);
+
+    /// <summary>The pages of a source tree, which may be that of an earlier release.</summary>
+    public static List<Page> Of(string root) =>
+        [
+            .. from file in _topPages
+                .Select(name => System.IO.Path.Combine(root, name))
+                .Where(File.Exists)
+                .Concat(
+                    Directory
+                        .EnumerateFiles(System.IO.Path.Combine(root, "docs"), "*.md", SearchOption.AllDirectories)
+                        .Order(StringComparer.Ordinal)
+                )
+            select new Page(System.IO.Path.GetRelativePath(root, file).Replace('\\', '/'), File.ReadAllText(file)),
+        ];
 
     /// <summary>Reads one.</summary>
     public static Page Read(string path) => new(path, File.ReadAllText(System.IO.Path.Combine(Repository.Root, path)));

@@ -5,7 +5,8 @@ namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
 /// Every command that a page shows is typed as it stands there, line by line, and does what its comment says
-/// (<see cref="PageShell"/>). All pages share one cluster, which is emptied in between.
+/// (<see cref="PageShell"/>). All pages share one cluster, which is emptied in between. <c>RAFT_MANUAL</c> names the
+/// source tree of an earlier release, whose pages are then typed instead.
 /// </summary>
 [Long]
 public sealed class PageCommandTests : ClusterTests
@@ -18,7 +19,8 @@ public sealed class PageCommandTests : ClusterTests
     [Fact]
     public async Task Commands_of_every_page_do_what_their_comments_say()
     {
-        var pages = Page.All.Where(page => page.Blocks().Any(block => block.IsTyped)).ToList();
+        var manual = Environment.GetEnvironmentVariable("RAFT_MANUAL") is { } root ? Page.Of(root) : Page.All;
+        var pages = manual.Where(page => page.Blocks().Any(block => block.IsTyped)).ToList();
         Assert.True(pages.Count > 10, $"{pages.Count} pages");
         var failed = new List<string>();
         foreach (var page in pages)

@@ -15,9 +15,6 @@ namespace RaftCluster.Tests.EndToEnd;
 /// </summary>
 internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 {
-    /// <summary>Pages write this for the id of the event that was taken last.</summary>
-    private const string ShownEvent = "812-0-3f9c07d2a41be655";
-
     private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf "];
 
     private readonly Dictionary<string, string> _numbers = [];
@@ -29,7 +26,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         $"export RAFT_ENDPOINTS={cluster.Endpoints}",
     ];
 
-    private string _event = ShownEvent;
+    private string? _event;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -184,7 +181,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     private string Here(string line)
     {
         line = Address().Replace(line, address => $"127.0.0.1:{PortOf(address.Groups["port"].Value)}");
-        line = line.Replace(ShownEvent, _event, StringComparison.Ordinal);
+        line = ShownEvent().Replace(line, shown => _event ?? shown.Value);
         line = line.Replace("./data/", $"{cluster.Folder}/", StringComparison.Ordinal);
         return Id()
             .Replace(
@@ -246,6 +243,10 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
     [GeneratedRegex(@"(?<=""id"":"")\d+-\d+-[0-9a-f]{16}")]
     private static partial Regex EventId();
+
+    /// <summary>Pages write this for the id of the event that was taken last.</summary>
+    [GeneratedRegex("812-0-3f9c[0-9a-f]*")]
+    private static partial Regex ShownEvent();
 
     [GeneratedRegex(@"\d+")]
     private static partial Regex Number();

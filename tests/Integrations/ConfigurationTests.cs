@@ -254,7 +254,10 @@ public sealed class ConfigurationTests : NodeTests
 
         var read = RowReader.Read("A", row);
         var shown = string.Join(' ', read.Values.Select(one => $"{one.Key}={one.Value}"));
-        Assert.Equal(settings == Doubtful ? $"A={value} {Doubtful}" : settings, read.Doubt is null ? shown : $"{shown} {Doubtful}");
+        Assert.Equal(
+            settings == Doubtful ? $"A={value} {Doubtful}" : settings,
+            read.Doubt is null ? shown : $"{shown} {Doubtful}"
+        );
     }
 
     [Fact]

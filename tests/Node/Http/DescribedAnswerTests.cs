@@ -181,7 +181,12 @@ public sealed class DescribedAnswerTests
         node.Subscriptions.Pusher = new Features.Subscriptions.TestPusher();
         await CheckAsync(
             node,
-            new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","format":"debezium","keyColumn":true,"push":{"url":"https://a.example"}}""")
+            new(
+                "201",
+                "PUT",
+                "/v1/subscriptions/p",
+                """{"prefix":"p","format":"debezium","keyColumn":true,"push":{"url":"https://a.example"}}"""
+            )
         );
         node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
         await CheckAsync(node, new("201", "PUT", Path, """{"retries":[],"owner":"app"}"""));

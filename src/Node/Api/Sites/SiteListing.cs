@@ -70,7 +70,9 @@ internal static class SiteListing
         var since = UnixTime.ToMicroseconds(node.Time.GetUtcNow().AddDays(-1));
         return
         [
-            .. node.Definitions.All(rows, rows.Position.Revision).Where(table => table.Definition.SharingEnd?.Time > since),
+            .. node
+                .Definitions.All(rows, rows.Position.Revision)
+                .Where(table => table.Definition.SharingEnd?.Time > since),
         ];
     }
 }

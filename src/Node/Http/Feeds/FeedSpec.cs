@@ -116,7 +116,11 @@ internal static class FeedSpec
                     "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
                         + "and have no notices between them."
                 ),
-                InQuery("key-column", Bool, "With format=debezium: adds the row's key to the columns of a table's rows."),
+                InQuery(
+                    "key-column",
+                    Bool,
+                    "With format=debezium: adds the row's key to the columns of a table's rows."
+                ),
                 InQuery(
                     "resume",
                     Text,

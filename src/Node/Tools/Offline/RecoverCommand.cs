@@ -86,7 +86,11 @@ internal static class RecoverCommand
         TextWriter error
     )
     {
-        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { RaisesRevision = raises, ReplacesSite = arguments.Has(SiteReplacement.Option) };
+        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)])
+        {
+            RaisesRevision = raises,
+            ReplacesSite = arguments.Has(SiteReplacement.Option),
+        };
         var acceptsDataLoss = arguments.Has(Accept);
         var asJson = arguments.Has("--json");
         if (!asJson)

@@ -120,7 +120,10 @@ public sealed class DepartureTests
 
         var yesterday = SitePageBuilder.Now(eu.Time) - TimeSpan.MicrosecondsPerDay;
         var earlier = DefinitionWriter.Stored(TableDefinition.Free with { SharingEnd = new(yesterday, false) });
-        await ProposeAsync(eu, new Operation.Put(SystemTables.Tables, "t"u8.ToArray(), earlier, SystemTables.ContentType));
+        await ProposeAsync(
+            eu,
+            new Operation.Put(SystemTables.Tables, "t"u8.ToArray(), earlier, SystemTables.ContentType)
+        );
         Assert.Empty(await EndedSharingsAsync(eu));
     }
 
@@ -315,6 +318,8 @@ public sealed class DepartureTests
     {
         using var client = new RaftCluster.Client.RaftClusterClient(site.Self.Url);
         var sites = await client.Sites.ListAsync(TestContext.Current.CancellationToken);
-        return SiteChecks.Of(sites).Where(static one => one.What.StartsWith("the sharing of t", StringComparison.Ordinal));
+        return SiteChecks
+            .Of(sites)
+            .Where(static one => one.What.StartsWith("the sharing of t", StringComparison.Ordinal));
     }
 }

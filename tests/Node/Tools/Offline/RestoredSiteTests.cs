@@ -52,7 +52,11 @@ public sealed class RestoredSiteTests : IDisposable
     {
         await using var eu = await StartAsync("eu");
         SiteReplacement.Confirm(_folder.Path, isReplacement ? TestNode.ClusterId : 1);
-        var link = new SiteRow(Urls: [eu.Self.Url], Position: 0, Copied: []) { Name = "eu", IsSuspended = isReplacement };
+        var link = new SiteRow(Urls: [eu.Self.Url], Position: 0, Copied: [])
+        {
+            Name = "eu",
+            IsSuspended = isReplacement,
+        };
         var rows = Transaction.Of([OwnSite.For("us", cluster: 1, known: null).ToPut(), link.ToPut()]);
         await using var us = await TestNode.LeaderAsync(
             options => options with { Site = "us", Data = _folder.Path },

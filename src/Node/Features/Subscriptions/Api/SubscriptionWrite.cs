@@ -44,7 +44,13 @@ internal abstract class SubscriptionWrite(string name) : Write
         if (existing is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
-            rejection ??= SubscriptionChecks.AuthorizeUse(request.Caller, name, existing.Definition, owner, SubscriptionUse.Manage);
+            rejection ??= SubscriptionChecks.AuthorizeUse(
+                request.Caller,
+                name,
+                existing.Definition,
+                owner,
+                SubscriptionUse.Manage
+            );
         }
 
         if (rejection is not null)

@@ -32,7 +32,12 @@ internal sealed class WebhookPusher(
     public async Task PushAsync(IDeliveries deliveries, CancellationToken stopped)
     {
         var target = deliveries.Definition.Push!;
-        var bodies = new PushBodies(deliveries.Definition.Format, options.Cluster, inBatches: target.Max > 1, deliveries.HasKeyColumn);
+        var bodies = new PushBodies(
+            deliveries.Definition.Format,
+            options.Cluster,
+            inBatches: target.Max > 1,
+            deliveries.HasKeyColumn
+        );
         var connections = new ReceiverConnections(
             deliveries.Name,
             target.Concurrency,

@@ -1,0 +1,187 @@
+"""Opens what version 0.4.0 stored: also issuers, limits by caller, owners, deltas between sites, and archives."""
+import contextlib
+import io
+import json
+import shutil
+import struct
+
+from cluster import PORTS_WITH_LEARNERS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
+from features import VOTERS, WEBHOOKS, Features, receiving
+from record import write_site_tokens
+from stored import differences, unpack
+
+RELEASE = RELEASES["0.4.0"]
+PORTS = {name: ports for name, ports in PORTS_WITH_LEARNERS.items() if name != "e5"}
+EU = [name for name in PORTS if name.startswith("e")]
+ARCHIVES = {"e2": "clear", "u1": "sealed"}
+# These restores read the archives after the build has added to them.
+CONTINUED = ["continued", "sealed, continued"]
+
+
+class Archives(Features):
+    """Adds the kinds of questions that the record of 0.3.0 does not have."""
+
+    def __init__(self, programs, folder):
+        super().__init__(programs, folder, RELEASE)
+        unpack(RELEASE / "sample.tar.xz", folder)
+        for name in ARCHIVES.values():
+            shutil.copytree(folder / name, folder / f"stored-{name}")
+        write_site_tokens(folder, {})
+
+    def answer(self, question):
+        port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
+        expected = question.get("answer", question.get("must"))
+        if kind == "command":
+            done = run(self.programs.raftctl, *path.split(), folder=self.folder)
+            prints_json = "--json" in path and done.returncode == 0
+            return {"code": done.returncode} | ({"printed": json.loads(done.stdout)} if prints_json else {})
+        if kind == "deltas":
+            return deltas(port, path, question["table"])
+        if kind == "first":
+            return {"keys": first_keys(port, path, len(expected["keys"]))}
+        if kind == "beside a feed":
+            with contextlib.closing(Transport.connect(port)) as connection:
+                connection.request("GET", "/v1/changes", headers=question["headers"])
+                feed = connection.getresponse()
+                return {"feed": feed.status} | super().answer(question)
+        if kind == "fence":
+            return {"higher": question["above"] < json.loads(ask(port, "PUT", path)[2])["fence"] < 2 ** 53}
+        if kind == "document":
+            try:
+                return super().answer(question)
+            except Failed as closed:
+                return {"closedWith4410": "4410" in str(closed)}
+        if kind == "set":
+            row = body(port, path)
+            return row | {"tags": sorted(row.get("tags", []))}
+        if kind == "versions":
+            return {row["key"]: sorted(version["value"]["by"] for version in row["versions"])
+                    for row in body(port, path).get("items", [])}
+        if kind == "members":
+            return {name: value for name, value in body(port, path).items() if name in expected}
+        return super().answer(question)
+
+    def absolute(self, words):
+        """The record names the sample's files relative to its folder."""
+        return [self.folder / word if (self.folder / word).exists() else word for word in words]
+
+    def compare_alone(self, stage):
+        """Yields the differences of one node: the sample's restored one, or one that is restored now."""
+        with receiving(), Cluster(self.programs, self.folder / f"from {stage}", PORTS.values()) as cluster:
+            if arguments := self.sample["restores"].get(stage):
+                cluster.raftctl("backup", "restore", *self.absolute(arguments),
+                                "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]))
+            else:
+                (self.folder / stage).rename(cluster.folder / "e1")
+            port = cluster.start("e1", "--site-tokens", self.folder / "e-tokens", *WEBHOOKS)
+            wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
+            yield from self.compare(stage)
+            yield from differences(f"{stage}: a clean stop", {"e1": 0}, cluster.stop())
+
+
+def body(port, path):
+    return json.loads(ask(port, "GET", path, headers={"Accept": "application/json"})[2])
+
+
+def first_keys(port, path, count):
+    """Takes and finishes the first events of a long backlog."""
+    keys = []
+    while len(keys) < count:
+        taken = json.loads(ask(port, "POST", f"{path}/take?worker=later&most=100&wait=60s")[2])
+        if not taken.get("events"):
+            break
+        keys += [event["key"] for event in taken["events"]]
+        done = {"claim": taken["claim"], "done": [event["id"] for event in taken["events"]]}
+        ask(port, "POST", f"{path}/settle", json.dumps(done))
+    return keys[:count]
+
+
+def deltas(port, path, table):
+    """Requests a table's changes as a site of 0.4.0 does, and expands the deltas among them."""
+    form, kinds, short = site_page(port, path, table, "; deltas=1")
+    _, _, whole = site_page(port, path, table, "")
+    return {"format": form, "kinds": kinds, "small": 10 * sum(map(len, short)) < sum(map(len, whole)),
+            "expands": list(map(expands, short[1:], whole, whole[1:]))}
+
+
+def site_page(port, path, table, parameters):
+    """Returns the format of a page between sites, and the kinds and the records of a table's changes in it."""
+    accept = f"application/vnd.raftcluster.site-changes; format=3{parameters}"
+    page = io.BytesIO(ask(port, "GET", path, headers={"Accept": accept})[2])
+
+    def part(bytes_of_length):
+        return page.read(int.from_bytes(page.read(bytes_of_length), "little"))
+
+    form, _head, kinds, records = page.read(1)[0], part(4), [], []
+    while kind := page.read(1):
+        name, record = part(1), part(4)
+        if name == table.encode():
+            kinds.append(kind[0])
+            records.append(record)
+    return form, kinds, records
+
+
+def expands(delta, previous, whole):
+    """Whether the steps of a delta, with some part of the previous record as their base, give the whole record."""
+    stream, steps = io.BytesIO(delta[2 + int.from_bytes(delta[:2], "little") + 20:]), []
+    while length := stream.read(4):
+        steps.append((stream.read(int.from_bytes(length, "little")), *struct.unpack("<II", stream.read(8))))
+    return any(b"".join(literal + previous[start + at:start + at + length] for literal, at, length in steps) == whole
+               for start in range(len(previous)))
+
+
+def wait_for_archive(port):
+    revision = get(port, "/v1/kv?count=true")["revision"]
+    wait("an archive with all revisions", lambda: (
+        (state := get(port, "/v1/cluster")["backup"])["archivedRevision"] >= revision and not state["error"]))
+
+
+def files(folder):
+    return {str(file.relative_to(folder)) for file in folder.rglob("*") if file.is_file()}
+
+
+def check_files(folder):
+    """A node that understands its small files sets nothing aside, and continues its archive without a full backup."""
+    for pattern in ("*damaged*", "leaderless.lost-*"):
+        yield from (f"{file.relative_to(folder)} was set aside" for file in folder.glob(f"[eu][0-9]/{pattern}"))
+    for name in ARCHIVES.values():
+        stored, now = files(folder / f"stored-{name}"), files(folder / name)
+        yield from (f"{name}/{file} was removed" for file in stored - now)
+        yield from (f"{name}/{file} does not build on the stored files" for file in now - stored if "-since" not in file)
+
+
+def check_data(programs, folder):
+    """Yields the differences of the two sites that the release left behind, and of the archives that they continue."""
+    record = Archives(programs, folder)
+    yield from record.compare("no cluster")
+    with receiving(), Cluster(programs, folder, PORTS.values()) as cluster:
+        members = ",".join(f"{name}={Transport.url(PORTS[name][0])}/127.0.0.1:{PORTS[name][1]}" for name in VOTERS)
+        for name in PORTS:
+            failover = ["--members", members, "--failover", "manual"] if name in VOTERS else []
+            cluster.start(name, "--site-tokens", folder / f"{name[0]}-tokens", *WEBHOOKS, *failover,
+                          *record.absolute(record.sample["options"][name]))
+        cluster.elect()
+        wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+        for stage in ("as stored", "work goes on"):
+            yield from record.compare(stage)
+
+        write_site_tokens(folder, record.sample["tokens"])
+        for stage in ("linked again", "new writes"):
+            yield from record.compare(stage)
+        wait("equal state hashes", lambda: len({get(PORTS[name][0], "/v1/cluster")["stateHash"] for name in EU}) == 1)
+        for name in ARCHIVES:
+            wait_for_archive(PORTS[name][0])
+        yield from differences("clean stops", dict.fromkeys(PORTS, 0), cluster.stop())
+
+    yield from check_files(folder)
+    write_site_tokens(folder, {})
+    for stage in CONTINUED:
+        yield from record.compare_alone(stage)
+
+
+def check_backups(programs, folder):
+    """Yields the differences of a cluster that the release restored, and of those that are restored from its archives."""
+    record = Archives(programs, folder)
+    for stage in ["restored", *record.sample["restores"]]:
+        if stage not in CONTINUED:
+            yield from record.compare_alone(stage)
