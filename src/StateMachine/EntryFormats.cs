@@ -32,6 +32,9 @@ public static class EntryFormats
     /// <summary>The oldest format in which a compaction can raise the revision.</summary>
     public const byte OfRaisedRevisions = 4;
 
+    /// <summary>The oldest format whose entries begin <see cref="Timelines"/>.</summary>
+    public const byte OfTimelines = 7;
+
     /// <summary>The oldest format that has the leases of etcd's API, whose ids a client may choose.</summary>
     public const byte OfChosenLeases = 4;
 

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace RaftCluster.StateMachine;
 
 /// <summary>
@@ -117,6 +119,9 @@ internal interface IRowChanges
     /// after which revision numbers are used again.
     /// </summary>
     long IdOffset { get; set; }
+
+    /// <summary>The newest timelines, oldest first. Setting the same list again writes nothing.</summary>
+    ImmutableArray<Timeline> Timelines { get; set; }
 
     /// <summary>Replaces a record of a subscription, or adds a delta; null removes the record.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);

@@ -61,6 +61,9 @@ public interface IRowReader : IDisposable
     /// </summary>
     byte[] ReadNote(ReadOnlySpan<byte> name) => [];
 
+    /// <summary>The timelines up to this view's revision.</summary>
+    Timelines Timelines => new([], Position.Revision);
+
     /// <summary>
     /// Reads a part of a subscription's saved delivery progress; null when there is none. The position has its deltas
     /// applied.

@@ -36,6 +36,7 @@ public sealed class DoctorTests
             { "drained", "drained", "Note", "does not lead" },
             { "behind", "lag", "Warning", "20000 entries behind" },
             { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
+            { "rolled back", "rollback", "Warning", "has seen revisions which the cluster has lost" },
             { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
             { "for ever", "history", "Note", "grows for ever" },
             { "too much history", "history", "Warning", "more than that" },
@@ -298,6 +299,7 @@ public sealed class DoctorTests
                 _ => _now.AddDays(-1),
             },
             LastWriteAt = ill == "began anew" && id != "n1" ? _now.AddDays(-5) : _now,
+            LostPositionAt = ill == "rolled back" && third ? _now.AddHours(-1) : _now.AddDays(-2),
             ClockSource = ill == "clock source" && third ? "hpet" : "tsc",
             Sync = ill switch
             {

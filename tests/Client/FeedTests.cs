@@ -42,7 +42,10 @@ public sealed class FeedTests : IDisposable
                     .Replace("table=a%20b&prefix=k%26&op=update,delete", "", StringComparison.Ordinal)
             )
         );
-        Assert.All(_script.Requests, asked => Assert.Equal("application/x-ndjson", asked.Header("Accept")));
+        Assert.All(
+            _script.Requests,
+            asked => Assert.Equal("application/x-ndjson; session=true", asked.Header("Accept"))
+        );
     }
 
     [Fact]

@@ -44,6 +44,16 @@ internal sealed class RestorableNode : IAsyncDisposable
         _nodes.Add(node);
     }
 
+    /// <summary>Starts the same cluster on a copy of its log, as on a snapshot of its disk.</summary>
+    public async Task RollBackAsync((long Term, byte[] Entry)[] log) =>
+        _nodes.Add(
+            await TestNode.LeaderAsync(
+                Options,
+                history: Node.Services.History,
+                prepare: node => node.Consensus.StartOn(log)
+            )
+        );
+
     public async Task<Answer> SendAsync(string verb, string target, string body = "", params string[] headers) =>
         Note(verb, target, System.Text.Encoding.UTF8.GetBytes(body), await Node.SendAsync(verb, target, body, headers));
 

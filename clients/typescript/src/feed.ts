@@ -30,6 +30,7 @@ export interface FeedEvent<T> {
 type Line
   = | Schemas['ChangeEvent'] & { event?: undefined }
     | { event: 'progress', revision: number }
+    | { event: 'session', revision: number, session: string }
     | { event: 'closed', reason: string, next: number }
     | Problem & { event: 'error' }
 
@@ -48,7 +49,7 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
     // The session token names the history. A restored cluster rejects it, because its revisions mean other changes.
     const reply = await connect(dispatcher, {
       method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
-      headers: { Accept: 'application/x-ndjson', 'Raft-Session': next || resume ? history : undefined },
+      headers: { Accept: 'application/x-ndjson; session=true', 'Raft-Session': next || resume ? history : undefined },
       timeout: Infinity, waits: HEARTBEAT,
     }).catch((error: unknown) => {
       if (resume === undefined || !rejectsResume(error)) throw error
@@ -73,6 +74,12 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
         if (line.next > 0 && next !== 0) next = Math.max(next ?? 0, line.next)
         isNodeFine = line.reason === 'slow' || line.reason === 'unauthenticated'
         break
+      }
+
+      // The token covers the lines that follow. That of a node which is behind the cursor does not cover it yet.
+      if (line.event === 'session') {
+        if (line.revision + 1 >= (next ?? 0)) history = line.session
+        continue
       }
 
       // A newer node may send other notices.

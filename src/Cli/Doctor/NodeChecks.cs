@@ -41,6 +41,7 @@ internal static class NodeChecks
             .. Sync(node),
             .. State(node, lag),
             .. Elections(node),
+            .. Rollback(node),
             .. Retention(node),
             .. Certificate(node),
             .. Backups(node),
@@ -118,6 +119,21 @@ internal static class NodeChecks
                 node.Name,
                 $"it can't catch up: its disk has no space for a snapshot of {Bytes.Format(snapshot.TotalBytes)}",
                 "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder."
+            );
+        }
+    }
+
+    private static IEnumerable<Finding> Rollback(ExaminedNode node)
+    {
+        if (node.Report is { LostPositionAt: { } at } report && report.Now - at < TimeSpan.FromDays(1))
+        {
+            yield return new Finding(
+                Severity.Warning,
+                "rollback",
+                node.Name,
+                $"at {at.UtcDateTime:u} it rejected a client that has seen revisions which the cluster has lost",
+                "If the nodes were started on a snapshot of their disks, the writes since then are gone, and ETags, "
+                    + "fences and generated keys come twice. See 'Snapshots of disks and volumes' in the manual."
             );
         }
     }

@@ -104,7 +104,7 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
             request.Headers.Put("Idempotency-Repeat", repeat);
         }
 
-        if (call.Session is { } token)
+        if ((call.NewestSession?.Invoke() ?? call.Session) is { } token)
         {
             request.Headers.Put("Raft-Session", token);
         }

@@ -24,6 +24,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>The session token to send as <c>Raft-Session</c>; null for none.</summary>
     internal string? Session { get; init; }
 
+    /// <summary>Gives each attempt the token that is the newest then, in place of <see cref="Session"/>.</summary>
+    internal Func<string>? NewestSession { get; init; }
+
     /// <summary>Whether <see cref="Session"/> is the client's own session, which is reset after a restore.</summary>
     internal bool FollowsSession { get; init; }
 

@@ -23,7 +23,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     private readonly Dispatcher _dispatcher;
     private readonly FeedQuery _query;
 
-    // A session token of the history that is being followed. A cluster that was restored since then rejects it.
+    // A session token that covers what was delivered. A cluster that was restored or rolled back since then rejects it.
     private string? _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
@@ -207,6 +207,10 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         {
             case FeedLine.Progress progress:
                 Advance(progress.Revision + 1);
+                return false;
+            // A node that is behind the cursor announces a token that does not cover it yet.
+            case FeedLine.Session session when session.Revision + 1 >= (Next ?? 0):
+                _history = session.Token;
                 return false;
             case FeedLine.Closed closed:
                 Advance(closed.Next);

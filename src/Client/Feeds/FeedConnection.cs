@@ -58,7 +58,7 @@ internal sealed class FeedConnection : IDisposable
         try
         {
             using var request = Requests.Message(dispatcher.Options, HttpMethod.Get, endpoint, target);
-            request.Headers.Put("Accept", "application/x-ndjson");
+            request.Headers.Put("Accept", "application/x-ndjson; session=true");
             if (session is not null)
             {
                 request.Headers.Put("Raft-Session", session);

@@ -15,6 +15,9 @@ internal abstract record FeedLine
     /// <summary>Everything up to this revision was sent.</summary>
     internal sealed record Progress(long Revision) : FeedLine;
 
+    /// <summary>A session token that covers the lines that follow.</summary>
+    internal sealed record Session(string Token, long Revision) : FeedLine;
+
     /// <summary>The node closed the feed. Resume at <paramref name="Next"/>, or from the start if that is 0.</summary>
     internal sealed record Closed(string Reason, long Next) : FeedLine;
 
@@ -43,6 +46,10 @@ internal abstract record FeedLine
         name switch
         {
             "progress" => new Progress(root.GetProperty("revision").GetInt64()),
+            "session" => new Session(
+                root.GetProperty("session").GetString() ?? throw new FormatException("no token"),
+                root.GetProperty("revision").GetInt64()
+            ),
             "closed" => new Closed(root.GetProperty("reason").GetString() ?? "", root.GetProperty("next").GetInt64()),
             "error" => new Error(JsonSerializer.Deserialize(line.Span, ClientJson.Default.Problem)!),
             // A newer node may send other kinds of lines, which are safe to ignore. Progress up to revision 0 has no

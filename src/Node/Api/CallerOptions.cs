@@ -15,8 +15,11 @@ internal class CallerOptions
 
     public ReadConsistency Consistency { get; set; }
 
-    /// <summary>The last revision that the client's session saw; 0 when it sent no token.</summary>
-    public long SeenRevision { get; set; }
+    /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
+    public SessionToken Session { get; set; }
+
+    /// <summary>Whether <see cref="SessionCheck"/> has yet to find out if the token belongs to this history.</summary>
+    public bool IsSessionUndecided { get; set; }
 
     /// <summary>For a bounded read: how far the node may be behind the leader.</summary>
     public TimeSpan MaxStaleness { get; set; }
@@ -86,7 +89,13 @@ internal class CallerOptions
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
 
-    public ReadFreshness ReadFreshness => new(Consistency, SeenRevision, MaxStaleness);
+    /// <summary>What a read waits for. A lost revision may never come, so an undecided session asks the leader.</summary>
+    public ReadFreshness ReadFreshness =>
+        new(
+            IsSessionUndecided && Consistency == ReadConsistency.Session ? ReadConsistency.Linearizable : Consistency,
+            Session.Revision,
+            MaxStaleness
+        );
 
     /// <summary>What must be true of the row, as <see cref="IfMatch"/> or <see cref="IfNoneMatch"/> demands.</summary>
     public Precondition When

@@ -203,6 +203,9 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// <summary>After how many seconds a request that got a 429 may pass; null otherwise.</summary>
     public long? RetryAfterSeconds { get; init; }
 
+    /// <summary>Whether the client must replace its session token with the response's, even by an older one.</summary>
+    public bool RestartsSession { get; init; }
+
     /// <summary>The verbs that a 405 names; null otherwise.</summary>
     public string? Allow { get; init; }
 

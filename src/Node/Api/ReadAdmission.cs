@@ -75,11 +75,17 @@ internal static class ReadAdmission
     }
 
     /// <summary>Admits a read for which the gate has opened.</summary>
-    /// <returns>An error if the read requests a future revision; otherwise null.</returns>
+    /// <returns>An error if the session is lost, or the read requests a future revision; otherwise null.</returns>
     public static Problem? Admit(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
         var consistency = request.Options.Consistency;
+        var hasPassedBarrier = request.Options.ReadFreshness.Consistency == ReadConsistency.Linearizable;
+        if (hasPassedBarrier && SessionCheck.Settle(request) is { } lost)
+        {
+            return lost;
+        }
+
         request.IsFresh = consistency == ReadConsistency.Linearizable;
         node.Diagnosis.Metrics.Reads.RecordStaleness(consistency, request.IsFresh ? null : node.Freshness.Staleness);
         return read.Revision > node.Store.Applied.Revision ? FutureRevision(read) : null;

@@ -95,6 +95,9 @@ internal abstract class RequestContext : IRowMeter
     /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
     public bool AwaitsLocalApply { get; set; }
 
+    /// <summary>The term in which the leader applied the transactions that this node forwarded; 0 for none.</summary>
+    public long AppliedInTerm { get; set; }
+
     /// <summary>The node whose response was relayed; null for none.</summary>
     public string? ForwardedTo { get; set; }
 

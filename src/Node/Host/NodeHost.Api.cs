@@ -82,7 +82,7 @@ internal sealed partial class NodeHost
         feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
-        var sessions = new SessionHistory(history, consensus, time, log);
+        var sessions = new SessionHistory(history, consensus, store, time, log);
         var issuers = new IssuerDirectory(store);
         var issuerKeys = new IssuerKeys(
             consensus,
@@ -105,7 +105,7 @@ internal sealed partial class NodeHost
             Freshness = freshness,
             LongReads = reads,
             Gate = gate,
-            Headers = new ResponseHeaderWriter(options.Node, consensus, freshness, sessions),
+            Headers = new ResponseHeaderWriter(options.Node, consensus, freshness),
             Forwarder = forwarder,
             Features = NodeFeatures.Create(),
             Health = health,

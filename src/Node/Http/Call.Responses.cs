@@ -22,7 +22,8 @@ internal sealed partial class Call
     public void SetHeaders(int status, long revision)
     {
         Response.StatusCode = status;
-        api.Headers.Set(Response.Headers, revision, _options?.Session ?? SessionTokenFromHeader(), IsFresh);
+        var seen = _options?.Session ?? SessionTokenFromHeader();
+        api.Headers.Set(Response.Headers, api.SessionHistory.At(revision, AppliedInTerm), seen, IsFresh);
         SetCostHeader();
         if (IsReplayed)
         {
@@ -79,6 +80,11 @@ internal sealed partial class Call
         var headers = Response.Headers;
         headers.ContentType = "application/problem+json";
         headers.CacheControl = "no-store";
+        if (problem.RestartsSession)
+        {
+            headers[HeaderNames.Session] = api.SessionHistory.At(api.Store.Applied.Revision).ToRestartString();
+        }
+
         if (problem.Context is { } context)
         {
             headers[HeaderNames.Context] = context;

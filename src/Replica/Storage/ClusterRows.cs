@@ -127,7 +127,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// </summary>
     public void ForgetRevisions()
     {
-        file.Run("UPDATE rows SET revision = 0; UPDATE scopes SET next = NULL");
+        file.Run("UPDATE rows SET revision = 0; UPDATE scopes SET next = NULL; DELETE FROM listings");
         Load();
     }
 

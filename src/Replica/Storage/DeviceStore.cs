@@ -17,6 +17,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         _file = file;
         Scopes = scopes;
         Device = new DeviceState(file);
+        Seen = new SeenPosition(file);
         Rows = new ClusterRows(file, scopes);
         Edits = new LocalEdits(file, Rows);
         Visible = new VisibleRows(file, Rows);
@@ -29,6 +30,12 @@ internal sealed class DeviceStore : IAsyncDisposable
 
     /// <summary>The device's id, its upload counter, and the cluster history that it follows.</summary>
     public DeviceState Device { get; }
+
+    /// <summary>The newest position in that history which the device has seen.</summary>
+    public SeenPosition Seen { get; }
+
+    /// <summary>How often the device has left a history since the file was opened.</summary>
+    public int HistoriesLeft { get; private set; }
 
     /// <summary>The rows as they were downloaded.</summary>
     public ClusterRows Rows { get; }
@@ -136,6 +143,21 @@ internal sealed class DeviceStore : IAsyncDisposable
             cancellation
         );
 
+    /// <summary>Notes the session token of a response, unless the device has left that history in the meantime.</summary>
+    public Task ObserveAsync(string history, string token, long revision, CancellationToken cancellation) =>
+        ReadAsync(
+            () =>
+            {
+                if (Device.History == history)
+                {
+                    Seen.Observe(history, token, revision);
+                }
+
+                return true;
+            },
+            cancellation
+        );
+
     /// <summary>
     /// Leaves a history that the cluster no longer has. No revision that the device knows means anything now.
     /// </summary>
@@ -144,7 +166,9 @@ internal sealed class DeviceStore : IAsyncDisposable
             history,
             () =>
             {
+                HistoriesLeft++;
                 Device.LeaveHistory();
+                Seen.Forget();
                 Rows.ForgetRevisions();
                 Edits.ForgetRevisions();
             },
@@ -170,7 +194,12 @@ internal sealed class DeviceStore : IAsyncDisposable
     {
         try
         {
-            var result = _file.InTransaction(write);
+            var result = _file.InTransaction(() =>
+            {
+                var written = write();
+                Seen.Save();
+                return written;
+            });
             // Other threads see the new number of pending writes only once it is committed.
             Outbox.PublishCount();
             committed?.Invoke();
@@ -188,6 +217,7 @@ internal sealed class DeviceStore : IAsyncDisposable
     private void Reload()
     {
         Device.Load();
+        Seen.Load();
         Rows.Load();
         Outbox.Count();
         Outbox.PublishCount();

@@ -41,10 +41,12 @@ internal sealed class SqliteFile : IDisposable
         """;
 
     /// <summary>
-    /// The tables for a download of all rows of a scope. Files written by release 0.3.0 lack them, so every open adds
-    /// them if needed. That release ignores them, so they need no new <see cref="Format"/>.
+    /// The tables for a download of all rows of a scope, and <c>seen</c> for the newest session token. Files of earlier
+    /// releases lack them, so every open adds them if needed. Those releases ignore them, so they need no new
+    /// <see cref="Format"/>.
     /// </summary>
-    private const string ListingTables = """
+    private const string AddedTables = """
+        CREATE TABLE IF NOT EXISTS seen(history TEXT NOT NULL, token TEXT NOT NULL, revision INTEGER NOT NULL);
         CREATE TABLE IF NOT EXISTS staged(scope TEXT, key TEXT, value BLOB, revision INTEGER NOT NULL,
             PRIMARY KEY(scope, key)) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS listings(scope TEXT PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL,
@@ -191,7 +193,7 @@ internal sealed class SqliteFile : IDisposable
             Run($"{Tables} PRAGMA application_id = {ApplicationId}; PRAGMA user_version = {Format}");
         }
 
-        Run($"{ListingTables} {TemporaryTables} COMMIT");
+        Run($"{AddedTables} {TemporaryTables} COMMIT");
     }
 
     private SqliteCommand Command(string sql, ReadOnlySpan<object?> values)

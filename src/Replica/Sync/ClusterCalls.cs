@@ -9,10 +9,11 @@ namespace RaftCluster.Replica.Sync;
 
 /// <summary>
 /// The requests that a device sends to the cluster. <c>history</c> is a session token that identifies the cluster's
-/// history, and is null until the device has one. A restore starts a new history, so a restored cluster rejects it.
-/// The client tries other nodes within its timeout, which does not interrupt a transfer that is making progress.
+/// history, and is null until the device has one. Requests send the newest token of that history, which a cluster
+/// rejects if it was restored, or has lost that revision. The client tries other nodes within its timeout, which does
+/// not interrupt a transfer that is making progress.
 /// </summary>
-internal sealed class ClusterCalls(RaftClusterClient client)
+internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
 {
     /// <summary>Whether a node rejected a request because it has another history.</summary>
     public static bool IsOfOtherHistory(RaftClusterException rejected) =>
@@ -26,7 +27,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         CancellationToken cancellation
     )
     {
-        var response = await client.SendForReplicaAsync(Get("replica.table", PathOf(table), history), cancellation);
+        var response = await SendAsync(Get("replica.table", PathOf(table)), history, cancellation);
         var revision = response.Headers.Revision ?? throw Requests.Malformed("Raft-Revision");
         var columns =
             response.Status == HttpStatusCode.NotFound
@@ -46,12 +47,12 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     )
     {
         var target = RangeTarget.Page($"{PathOf(listing.Table)}/rows", query, after, listing.Revision);
-        var call = Get("replica.list", target, listing.History) with
+        var call = Get("replica.list", target) with
         {
             // After a response that is too long, the caller requests fewer rows. A single row can't be split.
             MaxResponse = query.PageSize > 1 ? PageSizes.MaxResponseLength : null,
         };
-        var response = await client.SendForReplicaAsync(call, cancellation);
+        var response = await SendAsync(call, listing.History, cancellation);
         var (rows, next) = Read(response, json => PageOf(json, query.KeysOnly));
         return (rows, next, response.Body.Length);
     }
@@ -70,7 +71,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     )
     {
         var query = new FeedQuery { Table = scope.Table, Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
-        var call = Get("replica.changes", query.Target(from), history) with
+        var call = Get("replica.changes", query.Target(from)) with
         {
             // Here Raft-Wait is how long to wait for changes, so the client must not add its own.
             Headers = [("Accept", "application/json"), ("Raft-Wait", WireNames.Of(wait))],
@@ -80,7 +81,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             PrefersLeader = wait == TimeSpan.Zero,
             Timeout = wait == TimeSpan.Zero ? null : 2 * wait,
         };
-        var response = await client.SendForReplicaAsync(call, cancellation);
+        var response = await SendAsync(call, history, cancellation);
 
         // 204 means that the scope has no changes up to the node's revision.
         return response.Status == HttpStatusCode.NoContent
@@ -132,11 +133,10 @@ internal sealed class ClusterCalls(RaftClusterClient client)
 
     private static string PathOf(string table) => $"/v1/tables/{KeyPath.Encode(table)}";
 
-    private static Call Get(string name, string target, string? history) =>
+    private static Call Get(string name, string target) =>
         new(HttpMethod.Get, target)
         {
             Name = name,
-            Session = history,
             PrefersLeader = true,
             OutlastsTimeout = true,
         };
@@ -202,18 +202,40 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         ];
 
     private Task<Attempt.Responded> PostAsync(byte[] body, string? history, CancellationToken cancellation) =>
-        client.SendForReplicaAsync(
+        SendAsync(
             new Call(HttpMethod.Post, "/v1/uploads")
             {
                 Name = "replica.upload",
                 Body = body,
                 ContentType = "application/json",
-                Session = history,
                 PrefersLeader = true,
                 AdvancesSession = true,
                 IsRepeatable = true,
                 OutlastsTimeout = true,
             },
+            history,
             cancellation
         );
+
+    private async Task<Attempt.Responded> SendAsync(Call call, string? history, CancellationToken cancellation)
+    {
+        if (history is null)
+        {
+            return await client.SendForReplicaAsync(call, cancellation);
+        }
+
+        // A long poll may be retried after a rollback. With the token of its first attempt it could pass, and its
+        // response could then replace the lost token of an upload.
+        call = call with
+        {
+            NewestSession = () => store.Seen.TokenIn(history),
+        };
+        var response = await client.SendForReplicaAsync(call, cancellation);
+        if (response.Headers is { Session: { } token, Revision: { } revision })
+        {
+            await store.ObserveAsync(history, token, revision, cancellation);
+        }
+
+        return response;
+    }
 }

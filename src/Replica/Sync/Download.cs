@@ -9,8 +9,8 @@ namespace RaftCluster.Replica.Sync;
 /// within one history, which a restore of the cluster replaces; the scope is then listed again.
 /// </summary>
 /// <remarks>
-/// A <c>history</c> is a token that names the cluster's history. Each request sends it, and is rejected by a cluster
-/// with another one. A listing reads all rows at one revision, page by page, and then sets the feed's cursor after it.
+/// A <c>history</c> is a token that names the cluster's history. A cluster with another one rejects each request. A
+/// listing reads all rows at one revision, page by page, and then sets the feed's cursor after it.
 /// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope scope)
@@ -29,6 +29,9 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
 
     /// <summary>The listing that a failure has interrupted; null for none.</summary>
     private Listing? _listing;
+
+    // The store's count at the last catch-up. After a rollback, the same token may name the history again.
+    private int _historiesLeft;
 
     // Whether the device's file was checked for a listing that an earlier run of the app left unfinished.
     private bool _hasLoadedListing;
@@ -113,7 +116,9 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
 
         await LoadUnfinishedListingAsync(cancellation);
-        if (_listing is not null && IsOutdated(_listing, history, columns))
+        var hasLeftHistory = _historiesLeft != store.HistoriesLeft;
+        _historiesLeft = store.HistoriesLeft;
+        if (_listing is not null && (hasLeftHistory || IsOutdated(_listing, history, columns)))
         {
             _listing = null;
         }

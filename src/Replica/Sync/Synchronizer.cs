@@ -50,7 +50,7 @@ internal sealed class Synchronizer : IAsyncDisposable
 
     public Synchronizer(DeviceStore store, RaftClusterClient client, bool autoSync)
     {
-        var cluster = new ClusterCalls(client);
+        var cluster = new ClusterCalls(client, store);
         _store = store;
         _time = client.Options.Time;
         _uploader = new Uploader(store, cluster, _time);

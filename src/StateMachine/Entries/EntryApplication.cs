@@ -100,6 +100,11 @@ internal sealed partial class EntryApplication
             );
         }
 
+        if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)
+        {
+            _rows.Timelines = new Timelines(_rows.Timelines, before.Revision).After(reader.Header.RequestId, term);
+        }
+
         // Evict the oldest outcomes that are stored under idempotency keys, if they exceed their limits.
         _storedOutcomes.Complete(position.Time);
         return position;

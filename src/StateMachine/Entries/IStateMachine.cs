@@ -11,6 +11,9 @@ public interface IStateMachine : IDisposable
     /// <summary>The position of the last applied entry. Safe to read from any thread.</summary>
     AppliedPosition Applied { get; }
 
+    /// <summary>The timelines up to the last applied entry. Safe to read from any thread.</summary>
+    Timelines Timelines => new([], Applied.Revision);
+
     /// <summary>The position that is safe on this node's disk: the log must keep every entry after its index.</summary>
     AppliedPosition Persisted { get; }
 

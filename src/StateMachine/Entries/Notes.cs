@@ -4,8 +4,8 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
-/// the state hash. There are three: that etcd clients were seen, the last write that the quota of <c>kv</c> rejected,
-/// and the id offset.
+/// the state hash. They record that etcd clients were seen, the last write that the quota of <c>kv</c> rejected, the
+/// id offset, and the <see cref="Timelines"/>.
 /// </summary>
 /// <remarks>
 /// The transaction that sets a note looks like a read: it gets one key of the empty table <c>$notes</c>. Nodes
@@ -30,6 +30,8 @@ public static class Notes
     internal static ReadOnlySpan<byte> EtcdClients => "etcd-clients"u8;
 
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
+
+    internal static ReadOnlySpan<byte> TimelineList => "timelines"u8;
 
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
     private static ReadOnlySpan<byte> IdOffsetKeyPrefix => "id-offset\0"u8;

@@ -94,6 +94,9 @@ internal sealed class Generation : IDisposable
         }
     }
 
+    /// <summary>Takes a view of the database, which must be at this position.</summary>
+    public ReadView ViewAt(in AppliedPosition position) => new(Database, position, Floor, Cleared, _changes.Timelines);
+
     /// <summary>Writes the entry's changes and the new position atomically.</summary>
     public void Commit(in AppliedPosition position)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
@@ -12,12 +13,19 @@ internal sealed class ReadView
     private UserCount _users = new();
 
     /// <summary>Takes the snapshot. The applying thread holds the first reference.</summary>
-    public ReadView(Database database, in AppliedPosition position, long floor, ClearedRanges cleared)
+    public ReadView(
+        Database database,
+        in AppliedPosition position,
+        long floor,
+        ClearedRanges cleared,
+        ImmutableArray<Timeline>? timelines = null
+    )
     {
         // The view holds a reference to the database, which keeps it open until the view is released.
         Invariant.Holds(database.TryEnter(), "views are made of an open store");
         Database = database;
         Position = position;
+        Timelines = new Timelines(timelines ?? [], position.Revision);
         Floor = floor;
         Cleared = cleared;
         _snapshot = database.CreateSnapshot();
@@ -28,6 +36,8 @@ internal sealed class ReadView
     public Database Database { get; }
 
     public AppliedPosition Position { get; }
+
+    public Timelines Timelines { get; }
 
     /// <summary>The oldest revision that can be read.</summary>
     public long Floor { get; }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -8,8 +9,32 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
-    // Null until it is first read or set.
+    // Neither has a value until it is first read or set.
     private long? _idOffset;
+    private ImmutableArray<Timeline> _timelines;
+
+    /// <inheritdoc/>
+    public ImmutableArray<Timeline> Timelines
+    {
+        get
+        {
+            if (_timelines.IsDefault)
+            {
+                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.TimelineList]);
+                _timelines = note.Found ? StateMachine.Timelines.Decode(note.Bytes) : [];
+            }
+
+            return _timelines;
+        }
+        set
+        {
+            if (value != Timelines)
+            {
+                WriteNote(Notes.TimelineList, StateMachine.Timelines.Encode(value));
+                _timelines = value;
+            }
+        }
+    }
 
     /// <summary>
     /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,

@@ -22,6 +22,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public AppliedPosition Position => view.Position;
 
+    public Timelines Timelines => view.Timelines;
+
     public long OldestRevision => view.Floor;
 
     /// <summary>How many of RocksDB's deletion markers this thread's reads have skipped so far.</summary>

@@ -261,7 +261,10 @@ public sealed partial class RowStore
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             var old = _view;
-            Volatile.Write(ref _view, new ReadView(old.Database, old.Position, old.Floor, old.Cleared));
+            Volatile.Write(
+                ref _view,
+                new ReadView(old.Database, old.Position, old.Floor, old.Cleared, old.Timelines.Listed)
+            );
             // The old snapshot is released when its last reader has left too.
             old.Leave();
         }

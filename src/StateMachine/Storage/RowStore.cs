@@ -43,7 +43,7 @@ public sealed partial class RowStore : IStateMachine
         _options = options;
         _generation = generation;
         _definitionsVersion = generation.Application.LeaderlessChanges;
-        _view = new ReadView(generation.Database, generation.Start, generation.Floor, generation.Cleared);
+        _view = generation.ViewAt(generation.Start);
         // The count index, which counts a range without reading its rows, may be behind the rows.
         if (generation.Counts.End < generation.Start.Revision)
         {
@@ -53,6 +53,9 @@ public sealed partial class RowStore : IStateMachine
 
     /// <inheritdoc/>
     public AppliedPosition Applied => Volatile.Read(ref _view).Position;
+
+    /// <inheritdoc/>
+    public Timelines Timelines => Volatile.Read(ref _view).Timelines;
 
     /// <inheritdoc/>
     /// <remarks>It is read from disk, so it also advances when RocksDB flushes by itself.</remarks>
@@ -227,10 +230,7 @@ public sealed partial class RowStore : IStateMachine
                 Volatile.Write(ref _accessIndex, after.Index);
             }
 
-            Volatile.Write(
-                ref _view,
-                new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared)
-            );
+            Volatile.Write(ref _view, _generation.ViewAt(after));
         }
 
         // A view counts its references (TryEnter and Leave). Release the store's own; readers may keep it open.
@@ -339,7 +339,7 @@ public sealed partial class RowStore : IStateMachine
             {
                 before = _view;
                 Volatile.Write(ref _accessIndex, next.Start.Index);
-                Volatile.Write(ref _view, new ReadView(next.Database, next.Start, next.Floor, next.Cleared));
+                Volatile.Write(ref _view, next.ViewAt(next.Start));
             }
 
             // The old store's compactions are no longer useful.

@@ -72,7 +72,13 @@ public sealed class HistoryIdTests
                 _ = await cluster.LeaderAsync(Token);
             }
 
-            return new SessionHistory(history, cluster["n1"], TimeProvider.System, NullLogger.Instance);
+            return new SessionHistory(
+                history,
+                cluster["n1"],
+                new RaftCluster.Tests.StateMachine.ModelStore(),
+                TimeProvider.System,
+                NullLogger.Instance
+            );
         }
     }
 

@@ -114,7 +114,7 @@ public sealed class DescribedAnswerTests
         await CheckAsync(node, new("200", "DELETE", "/v1/locks/l?owner=me"));
         await waiter;
 
-        using var feed = await FeedReader.OpenAsync(node.Http, "", lines: true);
+        using var feed = await FeedReader.OpenAsync(node.Http, "", lines: true, "Accept: */*; session=true");
         Task? stop = null;
         while (await feed.NextAsync() is { } line)
         {

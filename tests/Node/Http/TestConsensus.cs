@@ -192,7 +192,7 @@ internal sealed partial class TestConsensus(
             }
 
             Proposed++;
-            var entry = EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transaction);
+            var entry = Compose([transaction]);
             var index = _log.Count + 1;
             var outcome = Apply(index, Leadership.Term, entry)[0];
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
@@ -217,15 +217,34 @@ internal sealed partial class TestConsensus(
                 transactions[at] = EntryCodec.EncodeTransaction(commands[at]);
             }
 
-            Apply(
-                _log.Count + 1,
-                Leadership.Term,
-                EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions)
-            );
+            Apply(_log.Count + 1, Leadership.Term, Compose(transactions));
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
             {
                 Pass(follower);
             }
+        }
+    }
+
+    /// <summary>The least format of its entries, which in a real cluster is the state version.</summary>
+    public int EntryFormat { get; set; }
+
+    /// <summary>The log so far, as a snapshot of the disk has it.</summary>
+    public (long Term, byte[] Entry)[] CopyLog()
+    {
+        lock (_applying)
+        {
+            return [.. _log];
+        }
+    }
+
+    /// <summary>Starts an empty node on a copy of a log, with timelines.</summary>
+    public void StartOn((long Term, byte[] Entry)[] log)
+    {
+        EntryFormat = EntryFormats.OfTimelines;
+        foreach (var (term, entry) in log)
+        {
+            Apply(_log.Count + 1, term, entry);
+            Leadership = Leadership with { Term = term };
         }
     }
 
@@ -308,11 +327,7 @@ internal sealed partial class TestConsensus(
     {
         lock (_applying)
         {
-            Apply(
-                _log.Count + 1,
-                Leadership.Term,
-                EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions)
-            );
+            Apply(_log.Count + 1, Leadership.Term, Compose(transactions));
         }
     }
 
@@ -337,6 +352,9 @@ internal sealed partial class TestConsensus(
         Changed.Raise();
         return outcomes;
     }
+
+    private byte[] Compose(ReadOnlySpan<ReadOnlyMemory<byte>> transactions) =>
+        EntryCodec.ComposeEntryForVersion(EntryFormat, RequestId.From(Guid.NewGuid()), EntryTime(), transactions);
 
     private void Pass(TestConsensus follower)
     {

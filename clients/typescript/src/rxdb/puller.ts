@@ -86,12 +86,12 @@ export class Puller {
       this.#definitionTime = Date.now()
       if (tag !== from.definition) device.resync()
     }
-    const next = await device.remote.wait(from)
-    if (!next) {
+    const reached = await device.remote.wait(from)
+    if (!reached) {
       device.resync()
       return 50
     }
-    if (this.#cursor === from && this.#quiet?.position === from) this.#cursor = this.#quiet.position = { ...from, next }
+    if (this.#cursor === from && this.#quiet?.position === from) this.#cursor = this.#quiet.position = reached
     return 0
   }
 

@@ -92,12 +92,13 @@ export class Remote {
   }
 
   /** Returns how far the feed has come without a change, or nothing if there is something to pull. */
-  async wait(position: Checkpoint): Promise<number | undefined> {
+  async wait(position: Checkpoint): Promise<Checkpoint | undefined> {
     const call = { ...this.#feed(position, POLL), waits: POLL, timeout: POLL + this.#dispatcher.timeout }
     try {
       const { status, headers, stream } = await this.#dispatcher.send(call, true)
       stream?.close()
-      return status === 204 ? Number(headers.get('Raft-Next')) : undefined
+      if (status !== 204) return undefined
+      return { ...position, next: Number(headers.get('Raft-Next')), session: headers.get('Raft-Session') }
     } catch (error) {
       if (hasCode(error, 'compacted', 'malformed')) return undefined
       throw error

@@ -143,9 +143,12 @@ internal static class BatchWrite
             if (leads)
             {
                 var inputs = Array.ConvertAll(items, static item => item.Input);
-                if (await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } tooMuch)
+                var problem =
+                    await SessionCheck.SettleAsync(request, deadline)
+                    ?? await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline);
+                if (problem is not null)
                 {
-                    await request.RejectAsync(tooMuch);
+                    await request.RejectAsync(problem);
                     return;
                 }
 

@@ -17,6 +17,9 @@ internal abstract class ForwardedProposal
     /// </summary>
     protected virtual bool IsTraced => true;
 
+    /// <summary>Whether the response has a session token for the revision of the transactions.</summary>
+    protected virtual bool MakesSessionToken => true;
+
     /// <summary>
     /// Whether the request is one <see cref="Write"/>, which its idempotency key covers completely. Only such a request
     /// may be forwarded again when its outcome is unknown.
@@ -61,6 +64,11 @@ internal abstract class ForwardedProposal
         }
 
         request.ForwardedTo = leader.Id;
+        foreach (var response in responses)
+        {
+            request.AppliedInTerm = Math.Max(request.AppliedInTerm, (response as Proposal.Done)?.Term ?? 0);
+        }
+
         await RespondAsync(request, responses);
         return Forwarded.Answered;
     }
@@ -84,11 +92,14 @@ internal abstract class ForwardedProposal
 
     private bool NeedsWholeRequest(RequestContext request)
     {
-        // Session tokens depend on SessionOrigin, which a follower knows only once it has a write. Without it, this
-        // node can neither check the request's token, nor make one for the leader's revision.
-        var lacksSessionOrigin = request.Node.Consensus.SessionOrigin is null;
+        // A follower knows SessionOrigin only once it has a write, and the leader's timeline once it has one of that
+        // leader. Until then it can neither check the request's token, nor make one for the leader's revision.
+        var leavesSessionToLeader =
+            request.Node.Consensus.SessionOrigin is null
+            || request.Options.IsSessionUndecided
+            || (MakesSessionToken && !request.Node.SessionHistory.KnowsTimelineOfLeader);
 
         // The leader also needs the request itself to trace it, or to wait for another durability than quorum.
-        return lacksSessionOrigin || (NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum;
+        return leavesSessionToLeader || (NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum;
     }
 }

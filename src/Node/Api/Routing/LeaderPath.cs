@@ -27,6 +27,12 @@ internal static class LeaderPath
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
+            if (leads && await SessionCheck.SettleAsync(request, deadline) is { } lost)
+            {
+                await request.RejectAsync(lost);
+                return;
+            }
+
             var result = leads ? await decide(request, deadline.Token) : null;
             // A request is forwarded only once: NotLeader makes the node that forwarded it look for the leader again.
             // TryAsync returns null if it got no response from a leader, and then this loop tries again. At the

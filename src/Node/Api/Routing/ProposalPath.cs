@@ -118,6 +118,8 @@ internal static class ProposalPath
         // Otherwise the request itself would be forwarded whenever tracing is on.
         protected override bool IsTraced => false;
 
+        protected override bool MakesSessionToken => false;
+
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) => transactions;
 
         protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses)

@@ -51,8 +51,8 @@ internal static class ReadPath
             if (gateResult == ReadGateResult.Open)
             {
                 await (
-                    ReadAdmission.Admit(request, read) is { } futureRevision
-                        ? request.RejectAsync(futureRevision)
+                    ReadAdmission.Admit(request, read) is { } rejection
+                        ? request.RejectAsync(rejection)
                         : read.RespondAsync(request, request.ReadRows())
                 );
                 return;

@@ -26,6 +26,12 @@ internal static class WritePath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
+                if (await SessionCheck.SettleAsync(request, deadline) is { } lost)
+                {
+                    await request.RejectAsync(lost);
+                    return;
+                }
+
                 var decision = await write.DecideAsync(request, KeyOf(request, body.Span), deadline);
                 // Some stored outcomes say nothing about the present, such as a failed attempt to acquire a lock. A
                 // retry that got one runs again without its idempotency key.

@@ -15,22 +15,25 @@ namespace RaftCluster.Node.Api;
 /// format 1: format (1) | revision (8) | query (8) | key                                      | checksum (6)
 /// format 2: format (1) | revision (8) | query (8) | key's hash (16) | key's beginning (1000) | checksum (6)
 /// </code>
-/// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL. Numbers are big-endian. The checksum is
-/// the upper part of the XxHash3 of the bytes before it.
+/// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL. Formats 3 and 4 are the same, with the
+/// timeline (8) after the query. Numbers are big-endian. The checksum is the upper part of the XxHash3 of the bytes
+/// before it.
 /// </remarks>
 /// <param name="Revision">The revision that every page shows.</param>
 /// <param name="Query">The hash of the query.</param>
 /// <param name="Key">The last key of the page.</param>
-internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMemory<byte> Key)
+/// <param name="Timeline">The timeline of the revision; 0 if the token names none.</param>
+internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMemory<byte> Key, ulong Timeline = 0)
 {
     private const byte Format = 1;
     private const byte FormatOfLongKeys = 2;
+    private const byte AddedForTimeline = 2;
     private const int RevisionOffset = 1;
     private const int QueryOffset = RevisionOffset + sizeof(long);
-    private const int HeaderLength = QueryOffset + sizeof(ulong);
+    private const int TimelineOffset = QueryOffset + sizeof(ulong);
     private const int ChecksumLength = 6;
     private const int ShortenedKeyLength = 1000;
-    private const int MaxLength = HeaderLength + FieldLimits.MaximumKeyLength + ChecksumLength;
+    private const int MaxLength = TimelineOffset + sizeof(ulong) + FieldLimits.MaximumKeyLength + ChecksumLength;
 
     /// <summary>The hash of the key, when <see cref="Key"/> is only its beginning; null otherwise.</summary>
     public Hash128? KeyHash { get; private init; }
@@ -53,7 +56,7 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         {
             if (row.Key.Length > FieldLimits.MaximumKeyLength && HashOf(row.Key.Span) == hash)
             {
-                return new PageToken(Revision, Query, row.Key);
+                return new PageToken(Revision, Query, row.Key, Timeline);
             }
         }
 
@@ -81,14 +84,16 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
             return false;
         }
 
-        var isShortened = bytes[0] == FormatOfLongKeys;
+        var isShortened = bytes[0] is FormatOfLongKeys or FormatOfLongKeys + AddedForTimeline;
+        var header = HeaderLengthOf(bytes[0]);
         token = new PageToken(
             BinaryPrimitives.ReadInt64BigEndian(bytes[RevisionOffset..]),
             BinaryPrimitives.ReadUInt64BigEndian(bytes[QueryOffset..]),
-            bytes[(isShortened ? HeaderLength + Hash128.Length : HeaderLength)..(length - ChecksumLength)].ToArray()
+            bytes[(isShortened ? header + Hash128.Length : header)..(length - ChecksumLength)].ToArray(),
+            header > TimelineOffset ? BinaryPrimitives.ReadUInt64BigEndian(bytes[TimelineOffset..]) : 0
         )
         {
-            KeyHash = isShortened ? Hash128.Read(bytes[HeaderLength..]) : null,
+            KeyHash = isShortened ? Hash128.Read(bytes[header..]) : null,
         };
         // Only the canonical text of a token is valid.
         return token.Revision >= 0 && token.ToString() == text;
@@ -104,11 +109,13 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     private static bool HasLengthOfItsFormat(ReadOnlySpan<byte> token) =>
         token switch
         {
-            [Format, ..] => token.Length > HeaderLength + ChecksumLength,
-            [FormatOfLongKeys, ..] => token.Length
-                == HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength,
+            [Format or Format + AddedForTimeline, ..] => token.Length > HeaderLengthOf(token[0]) + ChecksumLength,
+            [FormatOfLongKeys or FormatOfLongKeys + AddedForTimeline, ..] => token.Length
+                == HeaderLengthOf(token[0]) + Hash128.Length + ShortenedKeyLength + ChecksumLength,
             _ => false,
         };
+
+    private static int HeaderLengthOf(byte format) => TimelineOffset + (format > FormatOfLongKeys ? sizeof(ulong) : 0);
 
     private static Hash128 HashOf(ReadOnlySpan<byte> key)
     {
@@ -122,13 +129,20 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     {
         var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;
         var key = isLong ? Key[..ShortenedKeyLength] : Key;
-        Span<byte> bytes = stackalloc byte[HeaderLength + (isLong ? Hash128.Length : 0) + key.Length + ChecksumLength];
-        bytes[0] = isLong ? FormatOfLongKeys : Format;
+        var format = (byte)((isLong ? FormatOfLongKeys : Format) + (Timeline == 0 ? 0 : AddedForTimeline));
+        var header = HeaderLengthOf(format);
+        Span<byte> bytes = stackalloc byte[header + (isLong ? Hash128.Length : 0) + key.Length + ChecksumLength];
+        bytes[0] = format;
         BinaryPrimitives.WriteInt64BigEndian(bytes[RevisionOffset..], Revision);
         BinaryPrimitives.WriteUInt64BigEndian(bytes[QueryOffset..], Query);
+        if (Timeline != 0)
+        {
+            BinaryPrimitives.WriteUInt64BigEndian(bytes[TimelineOffset..], Timeline);
+        }
+
         if (isLong)
         {
-            (KeyHash ?? HashOf(Key.Span)).Write(bytes[HeaderLength..]);
+            (KeyHash ?? HashOf(Key.Span)).Write(bytes[header..]);
         }
 
         key.Span.CopyTo(bytes[^(key.Length + ChecksumLength)..]);

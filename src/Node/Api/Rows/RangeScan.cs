@@ -31,6 +31,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private RangeQuery _query = query;
     private RowForm _form = null!;
     private RowFilter? _filter;
+    private TimelinePosition _position;
 
     /// <summary>How the rows are formatted.</summary>
     public RowForm Form => _form;
@@ -45,6 +46,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <returns>Why the rows can't be read; null when they can.</returns>
     public Problem? Begin(RequestContext request, IRowReader view)
     {
+        if (CheckPageToken(request) is { } lost)
+        {
+            return lost;
+        }
+
+        _position = view.Timelines.At(read.RevisionIn(view));
+
         // The revision must be readable, the table must exist, and the memory for long reads must not be used up.
         if ((read.CheckHistory(view) ?? Bind(request, view) ?? Rejections.OfWaitingRows(request.Node)) is { } rejected)
         {
@@ -59,6 +67,17 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
         return null;
     }
+
+    /// <summary>The token of the page that follows a key.</summary>
+    public string TokenAfter(ReadOnlyMemory<byte> key) =>
+        new PageToken(_position.Revision, _query.Hash, key, _position.Timeline).ToString();
+
+    /// <summary>Rejects a page token whose revision has other rows now. The gate has waited for that revision.</summary>
+    private Problem? CheckPageToken(RequestContext request) =>
+        _query.After is { } page
+        && request.Node.SessionHistory.Check(new(page.Timeline, page.Revision), isCaughtUp: false) is { } error
+            ? Problem.Malformed("after", $"after {error}; start again with the first page")
+            : null;
 
     /// <summary>Counts the rows, and disposes of the view.</summary>
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
@@ -135,7 +154,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
             if (limit-- == 0)
             {
-                return new PageToken(revision, _query.Hash, last).ToString();
+                return TokenAfter(last);
             }
 
             last = row.Key;

@@ -1,16 +1,18 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
-/// Determines the history that session tokens name, and checks clients' tokens against it. A cluster that is recreated
-/// with the same members has the old cluster's id, and gives out the same revisions, fences and lease ids again. So its
-/// tokens carry a random mark instead of the epoch 1.
+/// Makes session tokens, and checks those of clients. A restore changes the cluster's id and epoch, and a start on an
+/// earlier copy of the disks shows in the <see cref="Timelines"/>. A cluster that is recreated with the same members has
+/// the old cluster's id, so its tokens carry a random mark instead of the epoch 1.
 /// </summary>
 /// <param name="cluster">The cluster's id and epoch.</param>
 /// <param name="consensus">Provides the random number that the cluster drew.</param>
+/// <param name="store">Provides the timelines.</param>
 /// <param name="time">The clock.</param>
-/// <param name="logger">Where it logs clients of an earlier cluster.</param>
+/// <param name="logger">Where it logs clients of another history.</param>
 /// <remarks>
 /// The mark is 30 bits of the origin, the random number that the cluster drew at its creation. For example, cluster A
 /// is wiped and restarted as B. A client of A sends a token with the right cluster id but with A's mark, so B rejects
@@ -19,6 +21,7 @@ namespace RaftCluster.Node.Core.Consistency;
 internal sealed partial class SessionHistory(
     History cluster,
     IClusterStatus consensus,
+    IStateMachine store,
     TimeProvider time,
     ILogger logger
 )
@@ -35,17 +38,93 @@ internal sealed partial class SessionHistory(
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(10);
 
-    // The timestamp of the last warning; 0 before the first.
-    private long _warnedAt;
+    // The timestamps of the last warning of each kind; 0 before the first.
+    private long _warnedOfEarlierClient;
+    private long _warnedOfRollback;
+
+    // When a client last showed a lost position, in microseconds since 1970; 0 if none has.
+    private long _lostPositionAt;
+
+    /// <summary>When a client last showed this node a lost position, in microseconds since 1970; 0 for never.</summary>
+    public long LostPositionAt => Volatile.Read(ref _lostPositionAt);
+
+    /// <summary>
+    /// Whether this node has applied a write of the present leader, and so can name the timeline of its later ones.
+    /// It is true for a cluster without timelines.
+    /// </summary>
+    public bool KnowsTimelineOfLeader => store.Timelines.Last is var last && (last.Id == 0 || IsLive(last));
 
     /// <summary>What this node's tokens name.</summary>
     public History Current => HistoryOf(consensus.SessionOrigin ?? 0);
+
+    /// <summary>The token of a session that has seen a revision.</summary>
+    /// <param name="revision">The revision.</param>
+    /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
+    public SessionToken At(long revision, long term = 0)
+    {
+        var timelines = store.Timelines;
+        var isInLast = revision > timelines.Revision && timelines.Last.Term == term;
+        return Current.At(revision) with { Timeline = isInLast ? timelines.Last.Id : timelines.At(revision).Timeline };
+    }
 
     /// <summary>Checks a client's token.</summary>
     /// <returns>
     /// The error, as text to follow the header's name; null when the token may belong to this history.
     /// </returns>
-    public string? Check(SessionToken token)
+    public string? Check(SessionToken token) => CheckCluster(token) ?? Check(token.Position, isCaughtUp: false);
+
+    /// <summary>Checks a position that a client has sent.</summary>
+    /// <param name="position">The position.</param>
+    /// <param name="isCaughtUp">Whether this node has passed a read barrier since the request arrived.</param>
+    /// <returns>The error, as text to follow the field's name; null when it may belong to this history.</returns>
+    public string? Check(TimelinePosition position, bool isCaughtUp)
+    {
+        switch (store.Timelines.Judge(position))
+        {
+            case PositionVerdict.Forgotten:
+                return $"is older than the last {Timelines.MaxCount} changes of the leader";
+            case PositionVerdict.Lost:
+            case PositionVerdict.Ahead when isCaughtUp:
+                Volatile.Write(ref _lostPositionAt, UnixTime.ToMicroseconds(time.GetUtcNow()));
+                if (IsWarningDue(ref _warnedOfRollback))
+                {
+                    LogRollback(logger, position.Revision);
+                }
+
+                return $"has seen a revision {position.Revision} that this cluster has lost: "
+                    + "it was started on an earlier copy of its disks";
+            default:
+                return null;
+        }
+    }
+
+    /// <summary>
+    /// Whether this node must catch up before it can tell if a position is lost. A follower that only lags behind the
+    /// position's own leader need not, because no leader outlasts a restart.
+    /// </summary>
+    public bool IsUndecided(TimelinePosition position)
+    {
+        var timelines = store.Timelines;
+        var isOfLeader =
+            position.Timeline == timelines.Last.Id
+            && IsLive(timelines.Last)
+            && consensus.Leadership.Role != Role.Leader;
+        return !isOfLeader && timelines.Judge(position) != PositionVerdict.Belongs;
+    }
+
+    /// <summary>Logs that a client has seen what this cluster never had.</summary>
+    public void WarnOfEarlierClient()
+    {
+        if (IsWarningDue(ref _warnedOfEarlierClient))
+        {
+            LogEarlierClient(logger);
+        }
+    }
+
+    private bool IsLive(Timeline timeline) =>
+        consensus.Leadership is { Leader: not null } leadership && leadership.Term == timeline.Term;
+
+    private string? CheckCluster(SessionToken token)
     {
         // The origin is null on a node without data, which does not know it yet.
         var origin = consensus.SessionOrigin;
@@ -73,19 +152,13 @@ internal sealed partial class SessionHistory(
         return EarlierClusterError;
     }
 
-    /// <summary>Logs that a client has seen what this cluster never had.</summary>
-    public void WarnOfEarlierClient()
+    private bool IsWarningDue(ref long warnedAt)
     {
-        var before = Volatile.Read(ref _warnedAt);
+        var before = Volatile.Read(ref warnedAt);
 
         // Of several concurrent callers, only the one that swaps the timestamp logs.
-        if (
-            (before == 0 || time.GetElapsedTime(before) > _betweenWarnings)
-            && Interlocked.CompareExchange(ref _warnedAt, time.GetTimestamp(), before) == before
-        )
-        {
-            LogEarlierClient(logger);
-        }
+        return (before == 0 || time.GetElapsedTime(before) > _betweenWarnings)
+            && Interlocked.CompareExchange(ref warnedAt, time.GetTimestamp(), before) == before;
     }
 
     /// <summary>
@@ -103,4 +176,13 @@ internal sealed partial class SessionHistory(
             + "ids mean other things here"
     )]
     private static partial void LogEarlierClient(ILogger logger);
+
+    [LoggerMessage(
+        36,
+        LogLevel.Warning,
+        "rejected a client that has seen a revision {Revision} which this cluster has lost. If the nodes were started "
+            + "on a snapshot of their disks, the writes since then are gone, and ETags, fences and generated keys "
+            + "come twice"
+    )]
+    private static partial void LogRollback(ILogger logger, long revision);
 }

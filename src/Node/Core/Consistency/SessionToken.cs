@@ -1,80 +1,105 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.IO.Hashing;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
 /// The newest position that a client has seen, sent as <c>Raft-Session</c>. It is opaque to clients, so that it can
-/// change. It is 36 characters of base64url over
+/// change. It is base64url over
 /// <code>
-/// format:u8 (1), cluster id:u64, epoch:u32, revision:i64, check:48 bits
+/// format:u8 (1 or 2), cluster id:u64, epoch:u32, revision:i64, parts, check:48 bits
+/// part = kind:u8, by kind: 1 timeline:u64
 /// </code>
 /// all big-endian; the check is the upper part of XxHash3 over what stands before it. It notices damage, not malice.
-/// The .NET client alone looks inside: it tells two histories apart by the first 12 or 17 characters.
+/// Our clients tell two histories apart by the first 12 or 17 characters, so anything new must be a part.
 /// </summary>
 /// <param name="ClusterId">The cluster whose history is meant.</param>
 /// <param name="Epoch">
 /// Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.
 /// </param>
 /// <param name="Revision">The last revision that was seen; 0 for none.</param>
-public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision)
+/// <param name="Timeline">The timeline of that revision; 0 if the token names none.</param>
+public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision, ulong Timeline = 0)
 {
+    private const byte Format = 1;
+    private const byte FormatOfRestarts = 2;
+    private const byte TimelinePart = 1;
+    private const int PartsOffset = 1 + 8 + 4 + 8;
+    private const int TimelinePartLength = 1 + 8;
+    private const int ChecksumLength = 6;
+    private const int MaxLength = PartsOffset + TimelinePartLength + ChecksumLength;
+
+    /// <summary>The length of a token without parts, in characters.</summary>
+    public const int TextLength = (PartsOffset + ChecksumLength) / 3 * 4;
+
     /// <summary>The history that the token belongs to.</summary>
     public History History => new(ClusterId, Epoch);
 
-    private const byte Format = 1;
-    private const int ChecksumOffset = 1 + 8 + 4 + 8;
-    private const int Length = ChecksumOffset + 6;
+    /// <summary>Its revision, with the timeline.</summary>
+    public TimelinePosition Position => new(Timeline, Revision);
 
-    /// <summary>The length of a token, in characters.</summary>
-    public const int TextLength = Length / 3 * 4;
-
-    /// <summary>
-    /// Parses a token. It accepts only the exact text that <see cref="ToString"/> writes, with a valid checksum.
-    /// </summary>
+    /// <summary>Parses a token. It accepts only the exact text that this type writes, with a valid checksum.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out SessionToken token)
     {
         token = default;
-        Span<byte> bytes = stackalloc byte[Length];
+        Span<byte> bytes = stackalloc byte[MaxLength];
 
         // The decoder would skip white space and padding, so those are rejected first.
         if (
-            text.Length != TextLength
+            text.Length is not (TextLength or MaxLength / 3 * 4)
             || text.ContainsAny(" \t\r\n=")
             || !Base64Url.IsValid(text)
-            || !Base64Url.TryDecodeFromChars(text, bytes, out var written)
-            || written != Length
-            || bytes[0] != Format
+            || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
+            || bytes[0] is not (Format or FormatOfRestarts)
         )
         {
             return false;
         }
 
+        var content = bytes[..(length - ChecksumLength)];
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..ChecksumOffset], check);
+        XxHash3.Hash(content, check);
         var epoch = BinaryPrimitives.ReadInt32BigEndian(bytes[9..]);
         var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[13..]);
-        if (!check[..6].SequenceEqual(bytes[ChecksumOffset..]) || epoch < 1 || revision < 0)
+        var parts = content[PartsOffset..];
+        var timeline = parts is [TimelinePart, .. var id] ? BinaryPrimitives.ReadUInt64BigEndian(id) : 0;
+        var isWhole = check[..ChecksumLength].SequenceEqual(bytes[content.Length..length]);
+        if (!isWhole || epoch < 1 || revision < 0 || (timeline == 0 && !parts.IsEmpty))
         {
             return false;
         }
 
-        token = new SessionToken(BinaryPrimitives.ReadUInt64BigEndian(bytes[1..]), epoch, revision);
+        token = new SessionToken(BinaryPrimitives.ReadUInt64BigEndian(bytes[1..]), epoch, revision, timeline);
         return true;
     }
 
     /// <inheritdoc/>
-    public override string ToString()
+    public override string ToString() => ToText(Format);
+
+    /// <summary>
+    /// The same token with other first characters. A client gives up its own token for one with a lower revision only
+    /// if those differ, and a rollback changes neither the cluster id nor the epoch.
+    /// </summary>
+    public string ToRestartString() => ToText(FormatOfRestarts);
+
+    private string ToText(byte format)
     {
-        Span<byte> bytes = stackalloc byte[Length];
-        bytes[0] = Format;
+        Span<byte> bytes = stackalloc byte[Timeline == 0 ? MaxLength - TimelinePartLength : MaxLength];
+        bytes[0] = format;
         BinaryPrimitives.WriteUInt64BigEndian(bytes[1..], ClusterId);
         BinaryPrimitives.WriteInt32BigEndian(bytes[9..], Epoch);
         BinaryPrimitives.WriteInt64BigEndian(bytes[13..], Revision);
+        if (Timeline != 0)
+        {
+            bytes[PartsOffset] = TimelinePart;
+            BinaryPrimitives.WriteUInt64BigEndian(bytes[(PartsOffset + 1)..], Timeline);
+        }
+
         Span<byte> check = stackalloc byte[8];
-        XxHash3.Hash(bytes[..ChecksumOffset], check);
-        check[..6].CopyTo(bytes[ChecksumOffset..]);
+        XxHash3.Hash(bytes[..^ChecksumLength], check);
+        check[..ChecksumLength].CopyTo(bytes[^ChecksumLength..]);
         return Base64Url.EncodeToString(bytes);
     }
 }

@@ -24,6 +24,9 @@ internal sealed record NodeBody(
     [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
         DateTimeOffset? FirstWriteAt,
     [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
+    [Described("When a client last showed it a revision that the cluster has lost; null if none has since its start.")]
+    [property: JsonIgnore(Condition = Never)]
+        DateTimeOffset? LostPositionAt,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]

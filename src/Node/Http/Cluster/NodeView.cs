@@ -77,6 +77,7 @@ internal static class NodeView
             History: new(history.Oldest, history.Newest, history.OldestAt),
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
+            LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates?.Certificate is { } certificate
                 ? new(
@@ -109,7 +110,7 @@ internal static class NodeView
             pool.Rejected
         );
 
-    /// <summary>Converts microseconds since 1970; null for 0, which means that there was no write.</summary>
+    /// <summary>Converts microseconds since 1970; null for 0, which means never.</summary>
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
 

@@ -62,6 +62,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             if (IsBatchComplete(step, firstRevision))
             {
                 writer.EndBatch(feed.Next);
+                UpdateHeaders();
 
                 // A long batch keeps its memory reserved until the reader has read it.
                 if (writer.Unsent > ResponseSlice.UnchargedBytes)
@@ -211,9 +212,19 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         call.Response.Headers[HeaderNames.Next] = feed.Next.ToString(System.Globalization.CultureInfo.InvariantCulture);
     }
 
+    /// <summary>Lets the session token cover the events that have arrived since the request.</summary>
+    private void UpdateHeaders()
+    {
+        if (!call.Response.HasStarted)
+        {
+            call.SetHeaders(StatusCodes.Status200OK, _hub.Store.Applied.Revision);
+        }
+    }
+
     // Flushes what was written. Returns false if the reader has closed the connection or stalls.
     private async ValueTask<bool> SendAsync()
     {
+        UpdateHeaders();
         try
         {
             var flushed = await writer.FlushAsync().AsTask().WaitAsync(_hub.Limits.Stall, _hub.Time, call.Aborted);

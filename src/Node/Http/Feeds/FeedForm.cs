@@ -34,6 +34,10 @@ internal static class FeedForms
             .Select(named => named.Form)
             .FirstOrDefault(defaultForm);
 
+    /// <summary>Whether the reader of a stream wants the notice <c>session</c>.</summary>
+    public static bool AsksForSessions(string accept, FeedForm form) =>
+        form != FeedForm.Batch && accept.Contains("session=true", StringComparison.OrdinalIgnoreCase);
+
     /// <summary>The media type of a form.</summary>
     public static string TypeOf(FeedForm form) => Array.Find(_types, known => known.Form == form).Type;
 }

@@ -74,6 +74,7 @@ internal static class FeedSpec
         "FeedNotice",
         OneOf(
                 ObjectOf(Required("event", Exactly("progress")), Required("revision", Long)),
+                ObjectOf(Required("event", Exactly("session")), Required("revision", Long), Required("session", Text)),
                 ObjectOf(
                     Required("event", Exactly("closed")),
                     Required("reason", Text),
@@ -131,7 +132,8 @@ internal static class FeedSpec
                     "Accept",
                     Text,
                     "text/event-stream (default), application/x-ndjson: a feed without an end. "
-                        + "application/json: one batch, of the events that are there or that come within the wait."
+                        + "application/json: one batch, of the events that are there or that come within the wait. "
+                        + "With the parameter session=true, a stream announces session tokens that cover its events."
                 ),
                 .. RequestHeaders.OfNode,
             ],

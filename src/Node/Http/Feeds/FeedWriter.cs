@@ -25,6 +25,9 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     : IFeedOutput,
         IBufferWriter<byte>
 {
+    // The revision of the last notice "session".
+    private long _sessionRevision;
+
     /// <summary>How many bytes were written in total.</summary>
     public long Written { get; private set; }
 
@@ -45,6 +48,9 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
 
     /// <summary>Whether notices are omitted, for readers that pass every line on to a topic or a table.</summary>
     public bool HasChangesOnly { get; init; }
+
+    /// <summary>The node whose session tokens the stream announces; null if the reader wants none.</summary>
+    public NodeServices? Sessions { get; init; }
 
     /// <summary>Starts the stream, and tells a browser to reconnect after a second.</summary>
     public void Begin()
@@ -98,7 +104,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         // The event was rendered as a Server-Sent Event, so such a reader gets its bytes as they are.
         if (isAll && form == FeedForm.Events)
         {
-            Events++;
+            BeginEvent();
             this.Write(rendered.Framed);
             return true;
         }
@@ -215,6 +221,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     /// <summary>Counts an event. In a batch, it also opens the list or writes the separator.</summary>
     private void BeginEvent()
     {
+        AnnounceSession();
         if (form == FeedForm.Batch)
         {
             this.Write(Events == 0 ? "{\"events\":["u8 : ","u8);
@@ -224,10 +231,34 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     }
 
     /// <summary>
+    /// Writes a token that covers all that this node has, before anything moves the reader's cursor. The token in the
+    /// response's header would still be valid after a rollback that has lost later events of the stream.
+    /// </summary>
+    private void AnnounceSession()
+    {
+        if (Sessions?.Store.Applied.Revision is { } applied && applied > _sessionRevision)
+        {
+            _sessionRevision = applied;
+            var token = Sessions.SessionHistory.At(applied);
+            WriteFramedNotice(
+                "session",
+                id: null,
+                string.Create(CultureInfo.InvariantCulture, $"\"revision\":{applied},\"session\":\"{token}\"")
+            );
+        }
+    }
+
+    /// <summary>
     /// Writes a notice: an event that is not a transaction. Its data repeats its name, because lines have no other
     /// place for that. A browser that reconnects resumes after the revision <paramref name="id"/>, if there is one.
     /// </summary>
     private void WriteNotice(string name, long? id, string members)
+    {
+        AnnounceSession();
+        WriteFramedNotice(name, id, members);
+    }
+
+    private void WriteFramedNotice(string name, long? id, string members)
     {
         if (HasChangesOnly)
         {

@@ -22,6 +22,23 @@ internal static class ReadChanges
             return call.RejectAsync(problem!);
         }
 
+        return call.Options.IsSessionUndecided ? SettleSessionAsync(call, query) : CheckLastEventAsync(call, query);
+    }
+
+    private static async ValueTask SettleSessionAsync(Call call, FeedQuery query)
+    {
+        Problem? problem;
+        // The request's own wait is that for events, and may be zero.
+        using (var deadline = Deadline.Start(call.Api.Options.Wait, call.Api.Time))
+        {
+            problem = query.Check(call, out _) ?? await SessionCheck.SettleAsync(call, deadline);
+        }
+
+        await (problem is null ? CheckLastEventAsync(call, query) : call.RejectAsync(problem));
+    }
+
+    private static ValueTask CheckLastEventAsync(Call call, FeedQuery query)
+    {
         // The parameter "from" may name a future revision. But Last-Event-ID names one that the reader has seen, so the
         // cluster must have reached it. The query then starts at the revision after that one.
         if (query is { FromField: HeaderNames.LastEventId, From: { } next })
@@ -80,6 +97,7 @@ internal static class ReadChanges
             {
                 // Readers of Debezium lines pass each one on to a topic or a table, so they get no notices.
                 HasChangesOnly = query.IsDebezium && form == FeedForm.Lines,
+                Sessions = FeedForms.AsksForSessions(call.Request.Headers.Accept.ToString(), form) ? call.Api : null,
             };
             if (form == FeedForm.Batch)
             {

@@ -29,9 +29,6 @@ internal sealed class RequestOptions : CallerOptions
         Wait = wait;
     }
 
-    /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
-    public SessionToken Session { get; private set; }
-
     /// <summary>
     /// The value of the query parameter <c>wait</c>, which forwarding does not change; null when it is missing.
     /// </summary>
@@ -252,11 +249,11 @@ internal sealed class RequestOptions : CallerOptions
 
         if (_history.Check(token) is { } foreign)
         {
-            return Problem.Malformed(name, $"{name} {foreign}; start a new session");
+            return SessionCheck.Rejection(name, foreign, token);
         }
 
         Session = token;
-        SeenRevision = token.Revision;
+        IsSessionUndecided = _history.IsUndecided(token.Position);
         return null;
     }
 

@@ -9,29 +9,24 @@ namespace RaftCluster.Node.Http;
 /// Sets the headers that every response carries. Their strings are cached while their values stay the same: most
 /// responses of a busy node differ only in the revision, and many reads not even in that.
 /// </summary>
-internal sealed class ResponseHeaderWriter(
-    string node,
-    IClusterStatus consensus,
-    Freshness freshness,
-    SessionHistory history
-)
+internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus, Freshness freshness)
 {
     private LeadershipText? _leadership;
-    private RevisionText _revision = RevisionText.Of(0, history.Current);
+    private RevisionText? _revision;
 
     /// <summary>Sets the headers on a response.</summary>
     /// <param name="headers">The response's headers.</param>
-    /// <param name="revision">The revision that the request read or created.</param>
+    /// <param name="reached">The token of the revision that the request read or created.</param>
     /// <param name="seen">
     /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the
     /// session backwards, so the outgoing token is never older than the incoming one.
     /// </param>
     /// <param name="linearizable">Whether the response was confirmed to be the newest.</param>
-    public void Set(IHeaderDictionary headers, long revision, SessionToken seen, bool linearizable)
+    public void Set(IHeaderDictionary headers, SessionToken reached, SessionToken seen, bool linearizable)
     {
-        var text = Of(revision);
+        var text = Of(reached);
         headers[HeaderNames.Revision] = text.Revision;
-        headers[HeaderNames.Session] = seen.Revision > revision ? seen.ToString() : text.Session;
+        headers[HeaderNames.Session] = seen.Revision > reached.Revision ? seen.ToString() : text.Session;
         SetLeadership(headers);
         if (linearizable)
         {
@@ -82,15 +77,12 @@ internal sealed class ResponseHeaderWriter(
         return text;
     }
 
-    private RevisionText Of(long revision)
+    private RevisionText Of(SessionToken token)
     {
         var text = _revision;
-
-        // Revision 0 is not cached, because the history that session tokens name can still change before the first
-        // write.
-        if (text.Number != revision || revision == 0)
+        if (text is null || text.Of != token)
         {
-            text = RevisionText.Of(revision, history.Current);
+            text = new RevisionText(token, token.Revision.ToString(CultureInfo.InvariantCulture), token.ToString());
             _revision = text;
         }
 
@@ -99,9 +91,5 @@ internal sealed class ResponseHeaderWriter(
 
     private sealed record LeadershipText(LeadershipInfo Of, string Role, string? Leader, string Term);
 
-    private sealed record RevisionText(long Number, string Revision, string Session)
-    {
-        public static RevisionText Of(long revision, History history) =>
-            new(revision, revision.ToString(CultureInfo.InvariantCulture), history.At(revision).ToString());
-    }
+    private sealed record RevisionText(SessionToken Of, string Revision, string Session);
 }

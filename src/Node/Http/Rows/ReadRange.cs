@@ -182,7 +182,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             view = nextView;
         }
 
-        rows.End(slice.HasMore ? new PageToken(revision, rangeQuery.Hash, slice.LastKey).ToString() : null);
+        rows.End(slice.HasMore ? scan.TokenAfter(slice.LastKey) : null);
         await pace.EndAsync();
         await SlicedResponse.EndAsync(call, budget);
     }

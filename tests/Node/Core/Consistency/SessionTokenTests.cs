@@ -50,6 +50,18 @@ public sealed class SessionTokenTests
             );
 
     [Fact]
+    public void Timeline_is_read_back_and_leaves_the_first_characters_alone()
+    {
+        var token = new SessionToken(ClusterId: 7, Epoch: 1, Revision: 500, Timeline: 0x0123456789abcdef);
+
+        Assert.Equal((token with { Timeline = 0 }).ToString()[..28], token.ToString()[..28]);
+        Assert.All(
+            [token.ToString(), token.ToRestartString()],
+            text => Assert.Equal((true, token), (SessionToken.TryParse(text, out var read), read))
+        );
+    }
+
+    [Fact]
     public void Anything_else_is_no_token() => Gen.String.Seeded().Sample(text => !SessionToken.TryParse(text, out _));
 
     [Theory]

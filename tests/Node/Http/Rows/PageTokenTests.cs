@@ -44,6 +44,16 @@ public sealed class PageTokenTests
                 }
             );
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(1024)]
+    [InlineData(1025)]
+    public void Timeline_is_read_back(int keyLength)
+    {
+        Assert.True(PageToken.TryParse(new PageToken(5, 6, new byte[keyLength], Timeline: 7).ToString(), out var read));
+        Assert.Equal((5, 6UL, 7UL, keyLength > 1024), (read.Revision, read.Query, read.Timeline, read.IsShortened));
+    }
+
     [Fact]
     public void Anything_else_is_no_token() => Gen.String.Seeded().Sample(text => !PageToken.TryParse(text, out _));
 }

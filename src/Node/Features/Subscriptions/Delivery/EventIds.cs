@@ -1,38 +1,29 @@
 using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Formats and parses the ids of one subscription's events: revision, position, and a mark that identifies the
-/// subscription and the history, as in <c>812-0-3f9c07d2a41be655</c>. A restore starts another history.
+/// subscription, the history and the revision's timeline, as in <c>812-0-3f9c07d2a41be655</c>. So a revision that comes
+/// twice, after a restore or a rollback, has other ids.
 /// </summary>
-internal sealed class EventIds
+/// <param name="history">The cluster's history.</param>
+/// <param name="store">Provides the timelines.</param>
+/// <param name="name">
+/// The subscription; null for one that was created before state version 6. Those share a short mark, which is retained
+/// because their receivers know that form.
+/// </param>
+internal sealed class EventIds(ulong history, IStateMachine store, string? name)
 {
-    // How many hexadecimal digits the marks of Shared and of Unique have.
+    // How many hexadecimal digits the marks have, without and with a name.
     private const int ShortMark = 4;
     private const int LongMark = 16;
 
-    private readonly string _mark;
-
-    private EventIds(string mark) => _mark = mark;
-
-    /// <summary>
-    /// The ids of a subscription that was created before state version 6. Their mark is the upper 16 bits of the
-    /// history's id, so all such subscriptions share it. They are retained because receivers already know them.
-    /// </summary>
-    public static EventIds Shared(ulong history) => new((history >> 48).ToString("x4", CultureInfo.InvariantCulture));
-
-    /// <summary>Ids that no other subscription has, in this history or another.</summary>
-    /// <param name="history">The cluster's history.</param>
-    /// <param name="name">The subscription.</param>
-    public static EventIds Unique(ulong history, string name)
-    {
-        var mark = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(name), (long)history);
-        return new EventIds(mark.ToString("x16", CultureInfo.InvariantCulture));
-    }
+    private readonly byte[]? _name = name is null ? null : Encoding.UTF8.GetBytes(name);
 
     /// <summary>Reads an id of any subscription.</summary>
     /// <returns>The validation error, or null.</returns>
@@ -53,7 +44,10 @@ internal sealed class EventIds
     }
 
     public string Of(EventPosition eventPosition) =>
-        string.Create(CultureInfo.InvariantCulture, $"{eventPosition.Revision}-{eventPosition.Position}-{_mark}");
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{eventPosition.Revision}-{eventPosition.Position}-{MarkAt(eventPosition)}"
+        );
 
     /// <summary>Reads an id of this subscription.</summary>
     /// <returns>The validation error, or null.</returns>
@@ -64,8 +58,18 @@ internal sealed class EventIds
             return malformed;
         }
 
-        return id.EndsWith($"-{_mark}", StringComparison.Ordinal)
+        var mark = MarkAt(eventPosition);
+        return id.EndsWith($"-{mark}", StringComparison.Ordinal)
             ? null
-            : $"is of another subscription or cluster, or from before a restore: ids end in {_mark} here";
+            : $"is of another subscription or cluster, or from before a restore: that id ends in {mark} here";
+    }
+
+    // A revision from before state version 7 has the timeline 0, and so keeps the mark that it had then.
+    private string MarkAt(EventPosition eventPosition)
+    {
+        var seed = history ^ store.Timelines.At(eventPosition.Revision).Timeline;
+        return _name is null
+            ? (seed >> 48).ToString("x4", CultureInfo.InvariantCulture)
+            : XxHash3.HashToUInt64(_name, (long)seed).ToString("x16", CultureInfo.InvariantCulture);
     }
 }

@@ -89,9 +89,7 @@ internal sealed partial class Subscription : IDeliveries
         _row = row;
         _secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
-        var history = services.Consensus.HistoryId;
-        // A subscription from before state version 6 keeps the shared form of event ids, which its receivers know.
-        Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
+        Ids = new EventIds(services.Consensus.HistoryId, services.Hub.Store, Owner.HasOwnIds ? Name : null);
         var progress = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
         _saved = new SavedState(progress.Reached, progress.Next, Version: 0);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
