@@ -42,6 +42,7 @@ public sealed class LimitsPageTests
         ["`where` filters of a list"] = RangeParameters.MaxFilters,
         ["`Idempotency-Key`"] = CallerOptions.MaxIdempotencyKeyLength,
         ["members of a cluster"] = ClusterConfiguration.MaximumMembers,
+        ["changes of the leader that a session token outlasts"] = Timelines.MaxCount,
         ["name of a table"] = FieldLimits.MaximumTableLength,
         ["columns of a table"] = TableDefinition.MaxColumns,
         ["`--on` scopes of a token"] = TokenPut.MaxScopes,
