@@ -39,6 +39,9 @@ public static class SiteMutants
     /// <summary>A restored site stamps its writes with the id that it had.</summary>
     public const string KeepOldId = "keep-the-old-site-id";
 
+    /// <summary>A site never sends a record back to the site from which it came.</summary>
+    public const string NoEcho = "send-no-echo";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -52,6 +55,7 @@ public static class SiteMutants
         TiesByArrival,
         SumAsValue,
         KeepOldId,
+        NoEcho,
     ];
 }
 #endif

@@ -130,9 +130,9 @@ internal sealed class LinkedSites : IDisposable
     }
 
     /// <summary>Repeats a request until it is done.</summary>
-    public Task InsistAsync(SimulatedSite site, string method, string target, string? json) =>
+    public Task InsistAsync(SimulatedSite site, string method, string target, string? json, string? idempotencyKey = null) =>
         World.UntilAsync(async () =>
-            await SendAsync(site, method, target, json) is { IsDone: false } reply
+            await SendAsync(site, method, target, json, idempotencyKey) is { IsDone: false } reply
                 ? $"{method} {target} at {site} gets {reply}"
                 : null
         );

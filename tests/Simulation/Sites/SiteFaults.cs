@@ -39,6 +39,7 @@ internal sealed class SiteFaults(
             _nodes.Delay,
             _nodes.Kill,
             _nodes.KillSite,
+            RestartOften,
             _nodes.Pause,
             _nodes.Lag,
             NodeFaults.Elect,
@@ -101,6 +102,25 @@ internal sealed class SiteFaults(
             _world.Chance(0.5)
         );
 
+    /// <summary>A site that can't reach all others writes under another origin after each start.</summary>
+    private void RestartOften(SiteNode node, TimeSpan time)
+    {
+        if (_world.Chance(0.7))
+        {
+            CutLink(node, time);
+        }
+
+        var end = _world.Now + time;
+        _world.Start(async () =>
+        {
+            while (_world.Now < end && !sites.IsQuiet)
+            {
+                node.Site.Nodes.ForEach(one => _nodes.Kill(one, _world.Between(1, 200)));
+                await _world.DelayAsync(2000, 5000);
+            }
+        });
+    }
+
     /// <summary>Only the home itself agrees.</summary>
     private void MoveHome(SiteNode node, TimeSpan time)
     {
@@ -111,7 +131,7 @@ internal sealed class SiteFaults(
     /// <summary>Sets the folders of a site back, or restores it to the revision of that moment.</summary>
     private async Task GoBackAsync(SimulatedSite site)
     {
-        var (length, isRestore) = (_world.Random.Next(_oldest[site], site.Log.MaxApplied + 1), _world.Chance(0.6));
+        var (length, isRestore) = (_world.Random.Next(_oldest[site], site.Log.MaxApplied + 1), _world.Chance(0.4));
         _world.Note($"{site} is {(isRestore ? "restored" : "set back")} from entry {site.Log.MaxApplied} to {length}");
         site.Nodes.ForEach(node => _nodes.Kill(node, _world.Between(200, 3000)));
         await _world.DelayAsync(1, 2);
@@ -133,6 +153,25 @@ internal sealed class SiteFaults(
         if (isRestore || length < _resumed.GetValueOrDefault(site))
         {
             _recovery = ResumeAsync(site);
+        }
+        else if (_world.Chance(0.6))
+        {
+            _recovery = RelinkAsync(site);
+        }
+    }
+
+    /// <summary>The others remove a site while it is down, so they forget how far they had read its log.</summary>
+    private async Task RelinkAsync(SimulatedSite site)
+    {
+        var others = sites.All.FindAll(other => other != site);
+        var key = $"remove-{_world.Now.Ticks}";
+        await Task.WhenAll(others.Select(other => sites.InsistAsync(other, "DELETE", $"/v1/sites/{site}", null, key)));
+        _world.Note($"{site} is removed");
+        await _world.DelayAsync(100, 5000);
+        foreach (var other in others)
+        {
+            await SitesRun.LinkAsync(sites, other, site);
+            _oldest[other] = other.Log.MaxApplied;
         }
     }
 

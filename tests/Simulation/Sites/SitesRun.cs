@@ -35,6 +35,13 @@ internal static class SitesRun
             """
         );
 
+    /// <summary>Tells a site where another one is.</summary>
+    public static Task LinkAsync(LinkedSites sites, SimulatedSite site, SimulatedSite other)
+    {
+        var urls = string.Join(',', other.Nodes.Select(node => $"\"http://{node.Member.Url.Host}\""));
+        return sites.InsistAsync(site, "PUT", $"/v1/sites/{other}", $$"""{"urls":[{{urls}}]}""");
+    }
+
     private static string Definition(LinkedSites sites, string members) =>
         $$"""{"sites":[{{string.Join(',', sites.All.Select(site => $"\"{site}\""))}}],{{members}}}""";
 
@@ -76,8 +83,7 @@ internal static class SitesRun
             await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
             foreach (var other in sites.All.Where(other => other != site))
             {
-                var urls = string.Join(',', other.Nodes.Select(node => $"\"http://{node.Member.Url.Host}\""));
-                await sites.InsistAsync(site, "PUT", $"/v1/sites/{other}", $$"""{"urls":[{{urls}}]}""");
+                await LinkAsync(sites, site, other);
             }
         }
 

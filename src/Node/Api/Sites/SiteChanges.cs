@@ -14,14 +14,14 @@ namespace RaftCluster.Node.Api;
 /// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
 /// <param name="accepted">
 /// The newest page format that it accepts; the id of the list of this site's shared tables that it has cached, so that
-/// the list need not be sent again (null for none); and whether it accepts deltas in place of whole rows.
+/// the list need not be sent again (null for none); and what else a page of the log may have.
 /// </param>
 internal sealed class SiteChanges(
     RequestContext request,
     string name,
     ulong id,
     ulong? lineage,
-    (byte Format, ulong? List, bool Deltas) accepted
+    (byte Format, ulong? List, PageOptions Options) accepted
 )
 {
     /// <summary>
@@ -198,7 +198,8 @@ internal sealed class SiteChanges(
         builder = new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
         {
             Format = Format,
-            SendsDeltas = accepted.Deltas && Format >= PageFormats.Third,
+            SendsDeltas = accepted.Options.Deltas && Format >= PageFormats.Third,
+            SendsEcho = accepted.Options.Echo,
         };
         return null;
     }

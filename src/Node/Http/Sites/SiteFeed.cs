@@ -66,10 +66,10 @@ internal static class SiteFeed
 
     /// <summary>
     /// Reads the parameters of <c>Accept</c>: the newest page format that the other site accepts, the id of the list of
-    /// shared tables that it has cached, which then need not be sent again, and whether it accepts deltas. Older sites
+    /// shared tables that it has cached, which then need not be sent again, and its options. Older sites
     /// send none of them.
     /// </summary>
-    private static (byte Format, ulong? List, bool Deltas) AcceptedBy(Call call)
+    private static (byte Format, ulong? List, PageOptions Options) AcceptedBy(Call call)
     {
         var parameters = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
             ? accepted.Parameters
@@ -77,7 +77,7 @@ internal static class SiteFeed
         return (
             (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
             SiteIds.Read(Find("list")),
-            Find("deltas") == "1"
+            new PageOptions(Deltas: Find("deltas") == "1", Echo: Find("echo") == "1")
         );
 
         string? Find(string name) => parameters.FirstOrDefault(one => one.Name == name)?.Value;

@@ -31,10 +31,16 @@ internal sealed record OwnSite(
     public int? MergeRulesVersion { get; init; }
 
     /// <summary>
-    /// The id that temporarily stamps its writes after a restart (see <see cref="SpareOrigin"/>); null while
-    /// <see cref="Id"/> does.
+    /// The origin that stamps its writes; null while <see cref="Id"/> does. It is a <see cref="SpareOrigin"/> unless it
+    /// equals <see cref="UsualOrigin"/>.
     /// </summary>
     public ulong? Origin { get; init; }
+
+    /// <summary>The origin to which it returns from a spare one; null for <see cref="Id"/>.</summary>
+    public ulong? UsualOrigin { get; init; }
+
+    /// <summary>Its revision when it left its usual origin; null while it uses that.</summary>
+    public long? SpareSince { get; init; }
 
     /// <summary>
     /// When it last detected that it was rolled back, in microseconds since 1970. Null for never, or once an operator
@@ -68,7 +74,7 @@ internal sealed record OwnSite(
             return new OwnSite(name, id, Lineage: id, Cluster: cluster);
         }
 
-        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
+        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null, UsualOrigin = null, SpareSince = null };
     }
 
     /// <summary>

@@ -77,7 +77,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// <param name="site">The site's name.</param>
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The query string that selects the page.</param>
-    /// <param name="acceptsDeltas">Whether the page may have deltas in place of whole rows.</param>
+    /// <param name="options">What else the page may have.</param>
     /// <param name="idleTimeout">
     /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
     /// link takes its time.
@@ -89,7 +89,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         string site,
         Uri url,
         string query,
-        bool acceptsDeltas,
+        PageOptions options,
         TimeSpan idleTimeout,
         PageBody body,
         CancellationToken stop
@@ -109,7 +109,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         request.Headers.TryAddWithoutValidation(
             "Accept",
             $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(cachedList?.Id ?? 0)}"
-                + (acceptsDeltas ? "; deltas=1" : "")
+                + (options.Deltas ? "; deltas=1" : "")
+                + (options.Echo ? "; echo=1" : "")
         );
         var response = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         if (response.Content.Headers.ContentType?.MediaType != SitePage.ContentType)

@@ -170,6 +170,8 @@ internal sealed partial class SiteLink
             storedOther = storedOther with { GapTime = local.Now };
         }
 
+        _echoUntil = null;
+
         // Tell the leader's other jobs, which read State, that the link is no longer caught up.
         State = State with
         {

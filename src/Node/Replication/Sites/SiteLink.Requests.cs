@@ -33,7 +33,7 @@ internal sealed partial class SiteLink
     private async Task<SitePage> GetCompletePageAsync(OwnSite self, SiteRow site, string query, CancellationToken stop)
     {
         using var body = new PageBody(maxBytes: int.MaxValue, local.Time);
-        return await GetPageAsync(self, site, query, acceptsDeltas: false, body, stop);
+        return await GetPageAsync(self, site, query, options: default, body, stop);
     }
 
     /// <summary>Requests a page, and returns its head and first changes. The rest is read from the body.</summary>
@@ -41,7 +41,7 @@ internal sealed partial class SiteLink
         OwnSite self,
         SiteRow site,
         string query,
-        bool acceptsDeltas,
+        PageOptions options,
         PageBody body,
         CancellationToken stop
     )
@@ -50,7 +50,7 @@ internal sealed partial class SiteLink
         var waitsLong = attempt % AttemptsPerLongTimeout == 0;
         var idleTimeout = waitsLong ? _idleTimeout * LongTimeoutFactor : _idleTimeout;
         var url = site.Urls[_addressIndex % site.Urls.Length];
-        var page = await client.GetPageAsync(self, name, url, query, acceptsDeltas, idleTimeout, body, stop);
+        var page = await client.GetPageAsync(self, name, url, query, options, idleTimeout, body, stop);
         ThrowIfOtherCluster(site, page.Head);
         var ahead = TimeSpan.FromMicroseconds(page.Head.Clock - local.Now);
         // Record the response first, so that the link's status shows the clock offset even if the page is rejected.

@@ -56,8 +56,17 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// </summary>
     private (ulong SiteId, long Revision) _wholeRowsUntil;
 
+    /// <summary>
+    /// The other site's newest revision when the link first reached it, or reached it again; null until then. Up to
+    /// there the link also requests the echo: the changes that came from this site. This site may have lost them in a
+    /// rollback, and nothing shows that if the other site has removed its link meanwhile.
+    /// </summary>
+    private long? _echoUntil;
+
     /// <summary>Whether a comparison of both sites' rows is running. It makes one step after each page.</summary>
     private bool IsComparing => _comparison is not null;
+
+    private bool NeedsEcho => _echoUntil is not { } until || _cursor.Next <= until;
 
     /// <summary>Runs while this node is the leader. After any error it retries with the site's next address.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -103,7 +112,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var query = QueryOfNextPage();
         using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
         var deltas = AcceptsDeltas(self, site) ? new DeltaExpander() : null;
-        var page = await GetPageAsync(self, site, query, acceptsDeltas: deltas is not null, body, stop);
+        var options = new PageOptions(Deltas: deltas is not null, Echo: NeedsEcho);
+        var page = await GetPageAsync(self, site, query, options, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
 
@@ -113,6 +123,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             return;
         }
+
+        _echoUntil ??= head.Revision;
 
         // 3. Adopt the other site's table definitions. "problem" says why some table can't be replicated, or is null.
         var (replicable, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
@@ -243,6 +255,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         // The retry uses the site's next address. Timeouts are counted, so that every few attempts get a longer one.
         _addressIndex++;
+        _echoUntil = null;
         _failuresInRow = Math.Min(_failuresInRow + 1, MaxRetryPauses);
         _isCaughtUp = false;
         _timeoutsSinceSuccess += failed is OperationCanceledException ? 1 : 0;

@@ -68,9 +68,13 @@ internal sealed partial class SitePageBuilder
 
     private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
     {
-        // Don't send a record back to the site from which it came. The sender is 0 if it came from none.
+        // The site from which a record came has it, unless it was rolled back. The sender is 0 if it came from none.
         var sender = SharedRecord.SenderOf(stored.Span);
-        if (sender != 0 && sender == _requesterId)
+        var sendsEcho = SendsEcho;
+#if CHAOS
+        sendsEcho &= !Mutant.Is(SiteMutants.NoEcho);
+#endif
+        if (!sendsEcho && sender != 0 && sender == _requesterId)
         {
             return;
         }

@@ -85,6 +85,9 @@ internal sealed partial class SitePageBuilder
     /// <summary>Whether a page of the log may have a <see cref="RecordDelta"/> in place of a record.</summary>
     public bool SendsDeltas { get; init; }
 
+    /// <summary>Whether a page of the log also has the records that came from the requesting site.</summary>
+    public bool SendsEcho { get; init; }
+
     /// <summary>
     /// The length of the buffered changes once the site has expanded the deltas. The limits of a page apply to this,
     /// because it decides the work and the memory at both sites.

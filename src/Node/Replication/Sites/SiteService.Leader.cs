@@ -20,6 +20,9 @@ internal sealed partial class SiteService
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The poll interval while writes wait for the other sites after a start.</summary>
+    private static readonly TimeSpan _startPollInterval = TimeSpan.FromMilliseconds(25);
+
     /// <summary>This site's id when the links were last checked.</summary>
     private ulong? _idOfLinks;
 
@@ -108,7 +111,7 @@ internal sealed partial class SiteService
         // After a restore or a rollback, this site blocks writes to the rows whose home it is, because other sites may
         // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
         await _homes.UnblockAndTakeOverAsync(leadershipEnded);
-        await _origin.ReleaseAsync(CaughtUpHeadOf, leadershipEnded);
+        await _origin.ReleaseAsync(leadershipEnded);
         Warnings.LogNew();
     }
 
@@ -148,7 +151,8 @@ internal sealed partial class SiteService
     /// <summary>Waits for <see cref="Wake"/>, but at most one poll interval.</summary>
     private async Task WaitForWakeAsync(CancellationToken leadershipEnded)
     {
-        using var limit = new TimeLimit(_pollInterval, _local.Time, leadershipEnded);
+        var interval = _origin.IsWaitingForSites ? _startPollInterval : _pollInterval;
+        using var limit = new TimeLimit(interval, _local.Time, leadershipEnded);
         await _wake.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // The timeout is no error, but the end of the leadership must keep the loop from running once more.

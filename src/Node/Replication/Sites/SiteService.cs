@@ -51,7 +51,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         };
         _options = options;
         _log = log;
-        _origin = new SpareOrigin(local);
+        _origin = new SpareOrigin(local, LinkOf);
         Client = new SiteClient(options, local.Time);
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
 

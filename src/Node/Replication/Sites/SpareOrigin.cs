@@ -1,3 +1,4 @@
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
@@ -16,21 +17,32 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
 /// </para>
 /// <para>
-/// The leader calls <see cref="AcquireAsync"/> and <see cref="ReleaseAsync"/> at each poll. On every node, writes of
-/// shared rows wait until <see cref="IsSafe"/> is true.
+/// The leader calls <see cref="AcquireAsync"/> and <see cref="ReleaseAsync"/> at each poll. On every node, writes wait
+/// until <see cref="IsSafe"/> is true. They also wait a moment for the other sites, so with working links no row gets
+/// the spare origin, and a home has its lost writes back before it decides.
 /// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
-internal sealed class SpareOrigin(LocalSite local)
+/// <param name="linkOf">The state of the link to a site; null for none.</param>
+internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf)
 {
+    /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
+    private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
+
     private readonly TaskCompletionSource _decided = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The cluster's clock and the applied revision when this node started.
     private readonly long _startTime = local.Now;
     private readonly long _startRevision = local.Store.Applied.Revision;
 
+    /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
+    private long? _acquiredAt;
+
     /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
     public Task Decided => _decided.Task;
+
+    /// <summary>Whether writes are waiting for the first responses of the other sites.</summary>
+    public bool IsWaitingForSites => _acquiredAt is not null && !Decided.IsCompleted;
 
     /// <summary>
     /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
@@ -70,6 +82,16 @@ internal sealed class SpareOrigin(LocalSite local)
             return;
         }
 
+        if (_acquiredAt is { } acquiredAt)
+        {
+            if (local.Time.GetElapsedTime(acquiredAt) >= _maxWait)
+            {
+                _ = _decided.TrySetResult();
+            }
+
+            return;
+        }
+
         if (IsSupported)
         {
             // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without
@@ -78,40 +100,75 @@ internal sealed class SpareOrigin(LocalSite local)
             if (FindAcquisition() is { } acquisition)
             {
                 await local.WriteOriginAsync(acquisition, stop);
+                _acquiredAt = local.Time.GetTimestamp();
+                return;
             }
         }
 
         _ = _decided.TrySetResult();
     }
 
-    /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
-    /// <param name="caughtUpHead">
-    /// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
-    /// </param>
-    /// <param name="stop">Cancels the wait.</param>
-    public async Task ReleaseAsync(Func<string, PageHead?> caughtUpHead, CancellationToken stop)
+    /// <summary>
+    /// Returns to the usual origin once this site has all that the others have. Lets writes pass once no link is still
+    /// on its way there.
+    /// </summary>
+    public async Task ReleaseAsync(CancellationToken stop)
     {
-        Transaction release;
-        using (var rows = local.Store.Read())
+        // The links are looked at first, so that one which catches up in between does not end the wait too early.
+        var hasTriedAll = IsWaitingForSites && HasTriedAllSites();
+        if (FindRelease() is { } release)
         {
-            // The site's own row has its usual origin in Id, and the spare one in Origin, which is null for none.
-            if (OwnSite.Read(rows) is not { Origin: not null } self)
-            {
-                return;
-            }
-
-            // Any other site may have a write that this one has lost, until all its changes have arrived.
-            if (SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null))
-            {
-                return;
-            }
-
-            // The transaction writes the row, unless it has changed since it was read.
-            release = (self with { Origin = null }).ToConditionalWrite(rows);
+            await local.WriteOriginAsync(release, stop);
         }
 
-        await local.WriteOriginAsync(release, stop);
+        if (hasTriedAll)
+        {
+            _ = _decided.TrySetResult();
+        }
     }
+
+    private bool HasTriedAllSites()
+    {
+        using var rows = local.Store.Read();
+        return SiteRow
+            .ReadAll(rows)
+            .Others.All(site =>
+                linkOf(site.Name) is { CaughtUpHead: not null } or { Fault.Reason: not LinkReason.Starting }
+            );
+    }
+
+    /// <summary>The transaction that ends the use of a spare origin; null if there is none, or it must stay.</summary>
+    private Transaction? FindRelease()
+    {
+        using var rows = local.Store.Read();
+        if (OwnSite.Read(rows) is not { } self || self.Origin == self.UsualOrigin)
+        {
+            return null;
+        }
+
+        // Any linked site may have been added to a table by a change that this one has lost.
+        var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
+        var hasHeardAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
+        if (!hasHeardAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
+        {
+            return null;
+        }
+
+        // A changed definition may have dropped a site that was never heard. That site may return with lost writes of
+        // the usual origin, so the spare one takes its place for good.
+        var mayHaveDroppedSite = tables.Exists(table => table.Revision > (self.SpareSince ?? 0));
+        var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
+        return (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
+    }
+
+    /// <summary>
+    /// Whether all that a table's other sites have of it is here. A site without a link is unheard, so removing it
+    /// proves nothing. A caught-up head lists only the tables that its link follows.
+    /// </summary>
+    private bool HasAllWritesOf(Table table, OwnSite self) =>
+        table.Definition.Sites.All(site =>
+            site == self.Name || linkOf(site)?.CaughtUpHead?.Tables.Any(remote => remote.Name == table.Name) == true
+        );
 
     /// <summary>
     /// The transaction that switches to a new spare origin. Null if there is no other site, or if another leader has
@@ -121,20 +178,26 @@ internal sealed class SpareOrigin(LocalSite local)
     {
         using var rows = local.Store.Read();
         var (self, others) = SiteRow.ReadAll(rows);
-        if (self is null || others.IsEmpty || HasClusterContinued(rows))
+        if (self is null || HasClusterContinued(rows))
+        {
+            return null;
+        }
+
+        if (others.IsEmpty && !SitePageBuilder.SharedTables(rows, local.Definitions).Any())
         {
             return null;
         }
 
         // Each start draws a new origin. No earlier one is safe to use again, because a rollback also erases the
-        // knowledge of which ones have written since. OriginLimit bounds what that adds to the rows' version vectors.
+        // knowledge of which ones have written since.
         ulong spare;
         do
         {
             spare = SiteIds.New(self.Name);
-        } while (spare == self.Id || spare == self.Origin);
+        } while (spare == self.Id || spare == self.Origin || spare == self.UsualOrigin);
         Invariant.Holds(SiteNames.AreOfOneSite(spare, self.Id), "a spare origin is another one of this site");
-        return (self with { Origin = spare }).ToConditionalWrite(rows);
+        var since = self.SpareSince ?? rows.Position.Revision;
+        return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
 
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>

@@ -70,7 +70,7 @@ internal sealed class TableTransfer(
     public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
     /// <summary>
-    /// Whether the other site lost that revision before the copy was complete, by a compaction or a restore.
+    /// Whether the other site lost that revision before the copy was complete, by a compaction or by going back.
     /// </summary>
     public bool IsRevisionCompacted { get; private set; }
 
@@ -119,8 +119,10 @@ internal sealed class TableTransfer(
             var fetching = fetch(QueryOf(Table, revision, _bookmark));
             await Task.WhenAll(fetching, ApplyEndedChunksAsync());
             var page = await fetching;
-            var wasSourceRestored = page.Head.Site.Id != sourceId;
-            if (page.Head.Next == PageHead.Compacted || wasSourceRestored)
+
+            // After a rollback, the revision has other rows than those that the earlier pages had.
+            var hasSourceGoneBack = page.Head.Site.Id != sourceId || HistoryMark.Differ(_markAtRevision, page.Head.Last);
+            if (page.Head.Next == PageHead.Compacted || hasSourceGoneBack)
             {
                 IsRevisionCompacted = true;
                 return;

@@ -163,6 +163,87 @@ public sealed class ReturningSiteTests
         Assert.NotEqual(oldId, OwnOf(second).Id);
     }
 
+    [Theory, Long]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Set_back_site_that_is_linked_again_keeps_each_change_of_a_sum(bool removesOtherToo)
+    {
+        await using var eu = await StartAsync("eu");
+        var snapshot = await LoseWriteAsync(eu, $$"""{"sites":["eu","us"],{{Sum}}}""", """{"n":15}""");
+        await eu.WriteAsync("DELETE", "/v1/sites/us");
+        await using var us = await StartOnAsync(snapshot, eu);
+        if (removesOtherToo)
+        {
+            // The second request has the leader check its origin at once.
+            await us.WriteAsync("DELETE", "/v1/sites/eu");
+            await us.WriteAsync("PUT", "/v1/sites/us", """{"own":true}""");
+        }
+
+        await us.SetAsync("stays", """{"n":11}""");
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("stays", """{"n":16}""");
+        await eu.SeesAsync("stays", """{"n":16}""");
+    }
+
+    [Fact, Long]
+    public async Task Set_back_site_that_is_linked_again_gets_its_rows_back()
+    {
+        await using var eu = await StartAsync("eu");
+        var snapshot = await LoseWriteAsync(eu, """{"sites":["eu","us"]}""", """{"n":11}""");
+        await eu.WriteAsync("DELETE", "/v1/sites/us");
+        await using var us = await StartOnAsync(snapshot, eu);
+
+        await LinkAsync(eu, us);
+
+        await us.WhenRowsAsync("the origin is the usual one", () => OwnOf(us).Origin is null);
+        Assert.Equal("""{"n":11}""", (await us.GetAsync($"{Table}/rows/stays")).Text);
+    }
+
+    [Fact, Long]
+    public async Task Site_that_drops_an_unheard_site_never_returns_to_its_origin()
+    {
+        await using var eu = await StartAsync("eu");
+        List<Operation> snapshot;
+        await using (var first = await StartAsync("us"))
+        {
+            await using var ap = await StartAsync("ap");
+            await ShareAsync("""{"sites":["us","eu","ap"]}""", first, eu, ap);
+            await eu.WriteAsync("DELETE", "/v1/sites/us");
+            snapshot = Replayable(first);
+        }
+
+        await using var us = await StartOnAsync(snapshot, eu);
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu"]}""");
+        await us.WriteAsync("DELETE", "/v1/sites/ap");
+        var spare = OwnOf(us).Origin;
+        await LinkAsync(eu, us);
+
+        await us.WhenRowsAsync("the origin is no spare one", () => OwnOf(us).SpareSince is null);
+        Assert.NotNull(spare);
+        Assert.Equal(spare, OwnOf(us).Origin);
+    }
+
+    [Fact, Long]
+    public async Task Set_back_home_with_working_links_grants_no_key_twice()
+    {
+        await using var eu = await StartAsync("eu");
+        List<Operation> snapshot;
+        await using (var first = await StartAsync("us"))
+        {
+            await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}""", eu, first);
+            await UntilAsync(async () => (await first.SendAsync("PUT", $"{Table}/rows/bob", Ten)).Status == 201);
+            snapshot = Replayable(first);
+            await first.SetAsync("ada", Ten);
+            await eu.SeesAsync("ada", Ten);
+        }
+
+        await using var us = await StartOnAsync(snapshot, eu);
+        var second = await us.SendAsync("PUT", $"{Table}/rows/ada", "{}", ["If-None-Match: *"]);
+
+        Assert.True(second.Status is 412 or 503, second.Text);
+    }
+
     [Fact, Long]
     public async Task Site_that_is_set_back_again_and_again_never_repeats_an_origin()
     {
