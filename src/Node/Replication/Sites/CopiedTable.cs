@@ -18,7 +18,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="SilencedBase">
 /// Normally 0. If the other site stops advertising the table, it has either left the table, or this site was removed
 /// from it. Until a page shows which, the id moves from <c>LocalBase</c> to this field. That stops the link from
-/// following the table, and still tells which local sharing the open question is about.
+/// following the table, and still tells which local sharing the open question is about. The same holds while the two
+/// definitions don't fit.
 /// </param>
 internal sealed record CopiedTable(
     string Table,

@@ -13,9 +13,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </list>
 /// </summary>
 /// <remarks>
-/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in a table that is
-/// not followed yet is only reported, and the link continues with the others. A fault in a followed table stalls the
-/// link, whose position would otherwise pass that table's changes.
+/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in one table is
+/// only reported, and the link continues with the others. Its position then passes that table's changes, so it stops
+/// following the table first, and copies it again once the fault has ended.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class DefinitionSync(LocalSite local)
@@ -27,7 +27,7 @@ internal sealed class DefinitionSync(LocalSite local)
     /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
     /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
     /// <exception cref="LinkException">
-    /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
+    /// The link has just stopped following a table, and must read the site's row again.
     /// </exception>
     public async Task<(List<LinkedTable> Tables, LinkException? Problem)> ReconcileAsync(
         OwnSite self,
@@ -40,15 +40,30 @@ internal sealed class DefinitionSync(LocalSite local)
         var tables = new List<LinkedTable>();
         var problem = (LinkException?)null;
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
+        var stillCopied = site.Copied;
         foreach (var advertised in head.Tables)
         {
             var copy = copies.GetValueOrDefault(advertised.Name);
-            var (linked, fault) = await ReconcileTableAsync(self, site, head, advertised, copy, stop);
-            problem ??= fault;
-            if (linked is not null)
+            try
             {
-                tables.Add(linked);
+                var (linked, fault) = await ReconcileTableAsync(self, site, head, advertised, copy, stop);
+                problem ??= fault;
+                if (linked is not null)
+                {
+                    tables.Add(linked);
+                }
             }
+            catch (LinkException fault) when (ConcernsOneTable(fault) && copy is not null)
+            {
+                // The entry keeps the local sharing, so that the other site can end the fault by leaving the table.
+                stillCopied = stillCopied.Replace(copy, copy.Silenced());
+            }
+        }
+
+        if (stillCopied != site.Copied)
+        {
+            _ = await local.StoreRowAsync(site with { Copied = stillCopied }, stop);
+            throw new LinkException(LinkReason.Starting, "a table has begun to wait");
         }
 
         // Two more problems are worth reporting, and don't stop the link: a table that the other site has stopped
@@ -98,6 +113,7 @@ internal sealed class DefinitionSync(LocalSite local)
     /// Reconciles one table. <c>copy</c> is the record of its earlier initial copy from the site, if any.
     /// </summary>
     /// <returns>The table if it can be replicated, or else why it can't start; neither if it is ignored.</returns>
+    /// <exception cref="LinkException">The table is followed, and can't be replicated any longer.</exception>
     private async ValueTask<(LinkedTable? Table, LinkException? Problem)> ReconcileTableAsync(
         OwnSite self,
         SiteRow site,

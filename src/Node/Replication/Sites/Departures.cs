@@ -256,6 +256,10 @@ internal sealed class Departures(LocalSite local)
         using var rows = local.Store.Read();
         return table
             .Definition.Sites.Where(other => other != self.Name && other != site.Name)
-            .All(other => SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true);
+            .All(other =>
+                SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true
+                // A table whose definitions differ has such an entry too, and is still advertised.
+                && local.AdvertisedBy(other)?.Any(advertised => advertised.Name == table.Name) != true
+            );
     }
 }

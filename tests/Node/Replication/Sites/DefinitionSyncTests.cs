@@ -47,6 +47,47 @@ public sealed class DefinitionSyncTests
     }
 
     [Theory, Long]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Table_whose_definitions_differ_stops_no_other(bool leaves)
+    {
+        const string Other = "/v1/tables/other";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Other, """{"sites":["eu","us"]}""");
+        await ShareAsync(Limited(10), eu, us);
+        await eu.SetAsync("gone", "{}");
+        await us.SeesAsync("gone", "{}");
+        await PartAsync(eu, us);
+        await eu.WriteAsync("PUT", Table, Limited(20));
+        await us.WriteAsync("PUT", $"{Table}?force=true", Limited(30));
+        await eu.SetAsync("gone", null);
+        await eu.SetAsync("new", "{}");
+        await LinkAsync(eu, us);
+
+        foreach (var (from, to, key) in new[] { (eu, us, "1"), (us, eu, "2") })
+        {
+            await from.WriteAsync("PUT", $"{Other}/rows/{key}", "{}");
+            await to.WhenResponseAsync("the row is here", $"{Other}/rows/{key}", static row => row.Status == 200);
+            await to.WaitsAsync("definition", "the table t, and the definitions differ");
+        }
+
+        Assert.Equal(404, (await us.GetAsync($"{Table}/rows/new")).Status);
+        if (leaves)
+        {
+            await us.WriteAsync("PUT", $"{Table}?force=true", """{"sites":[]}""");
+            await eu.IsUnsharedAsync();
+            return;
+        }
+
+        await us.WriteAsync("PUT", $"{Table}?force=true", Limited(20));
+        await us.SeesAsync("new", "{}");
+        await us.SeesAsync("gone", null);
+
+        static string Limited(int rows) => $$"""{"sites":["eu","us"],"maxRows":{{rows}}}""";
+    }
+
+    [Theory, Long]
     [InlineData("\"record\"", "--with eu --conflicts record' here")]
     [InlineData("\"home\",\"home\":{\"\":\"eu\",\"us/\":\"us\"}", "--conflicts home --home eu us/=us' here")]
     [InlineData("\"home\",\"home\":{\"\":\"eu\",\"a b\":\"us\"}", "PUT its definition, which has the rule home")]

@@ -59,7 +59,7 @@ public sealed class SiteInputTests
     }
 
     [Fact]
-    public async Task Definition_changed_on_both_sides_stops_the_link_until_they_agree()
+    public async Task Definition_changed_on_both_sides_stops_the_table_until_they_agree()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
