@@ -10,7 +10,8 @@ namespace RaftCluster.Tests.Simulation;
 
 /// <summary>
 /// Runs seeds in a second process of the tests' program, whose thread pool has one thread. So the product's tasks,
-/// channels and cancellations run in one order, and need no scheduler of their own.
+/// channels and cancellations run in one order, and need no scheduler of their own. The process enters through
+/// <see cref="StartupHook"/>.
 /// </summary>
 internal static class SimulationProcess
 {

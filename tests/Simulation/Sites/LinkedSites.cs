@@ -130,7 +130,13 @@ internal sealed class LinkedSites : IDisposable
     }
 
     /// <summary>Repeats a request until it is done.</summary>
-    public Task InsistAsync(SimulatedSite site, string method, string target, string? json, string? idempotencyKey = null) =>
+    public Task InsistAsync(
+        SimulatedSite site,
+        string method,
+        string target,
+        string? json,
+        string? idempotencyKey = null
+    ) =>
         World.UntilAsync(async () =>
             await SendAsync(site, method, target, json, idempotencyKey) is { IsDone: false } reply
                 ? $"{method} {target} at {site} gets {reply}"

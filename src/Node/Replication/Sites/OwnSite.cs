@@ -74,7 +74,16 @@ internal sealed record OwnSite(
             return new OwnSite(name, id, Lineage: id, Cluster: cluster);
         }
 
-        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null, UsualOrigin = null, SpareSince = null };
+        return known.Cluster == cluster
+            ? known
+            : known with
+            {
+                Id = id,
+                Cluster = cluster,
+                Origin = null,
+                UsualOrigin = null,
+                SpareSince = null,
+            };
     }
 
     /// <summary>

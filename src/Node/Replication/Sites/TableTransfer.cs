@@ -121,7 +121,8 @@ internal sealed class TableTransfer(
             var page = await fetching;
 
             // After a rollback, the revision has other rows than those that the earlier pages had.
-            var hasSourceGoneBack = page.Head.Site.Id != sourceId || HistoryMark.Differ(_markAtRevision, page.Head.Last);
+            var hasSourceGoneBack =
+                page.Head.Site.Id != sourceId || HistoryMark.Differ(_markAtRevision, page.Head.Last);
             if (page.Head.Next == PageHead.Compacted || hasSourceGoneBack)
             {
                 IsRevisionCompacted = true;
