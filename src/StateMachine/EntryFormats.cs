@@ -94,6 +94,12 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know <see cref="SystemTables.Issuers"/>.</summary>
     public const byte OfIssuers = 6;
 
+    /// <summary>
+    /// The oldest format whose readers know an issuer's further audiences, token type and limits by subject, and a
+    /// rule's words, encoded claims, leases and limits.
+    /// </summary>
+    public const byte OfIssuerOptions = 7;
+
     /// <summary>The oldest format whose readers know a lease that records the token that created it.</summary>
     public const byte OfLeaseCreators = 6;
 

@@ -35,6 +35,45 @@ public sealed class TokenRenewalTests : IDisposable
     }
 
     [Fact]
+    public async Task Jwt_from_a_cache_is_renewed_by_its_exp()
+    {
+        var end = _time.GetUtcNow().ToUnixTimeSeconds() + 5;
+        var claims = Encoding.UTF8.GetBytes($$"""{"iat":{{end - 3600}},"exp":{{end}}}""");
+        var renewal = new TokenRenewal(
+            Callback(call => call == 1 ? $"h.{Base64Url.EncodeToString(claims)}.s" : "new"),
+            _time
+        );
+        await renewal.GetAsync(null, Cancellation);
+
+        _time.Advance(TimeSpan.FromSeconds(5));
+
+        Assert.Equal("new", await renewal.GetAsync(null, Cancellation));
+    }
+
+    [Fact]
+    public async Task Callback_is_asked_after_a_sign_out_and_for_a_missing_right()
+    {
+        for (var at = 0; at < 4; at++)
+        {
+            _ = _script.Problem(403, "forbidden", "not-applied", false);
+        }
+
+        using var client = Client(call => $"t{call}");
+        Task ReadAsync() => Assert.ThrowsAsync<RaftClusterException>(() => client.GetAsync("a", null, Cancellation));
+
+        await ReadAsync();
+        client.ForgetToken();
+        await ReadAsync();
+        _time.Advance(TimeSpan.FromSeconds(2));
+        await ReadAsync();
+
+        Assert.Equal(
+            ["Bearer t1", "Bearer t2", "Bearer t2", "Bearer t3"],
+            _script.Requests.Select(sent => sent.Header("Authorization"))
+        );
+    }
+
+    [Fact]
     public async Task Requests_share_one_renewal()
     {
         var token = new TaskCompletionSource<string>();

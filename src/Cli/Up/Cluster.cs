@@ -25,14 +25,25 @@ internal sealed class Cluster : IAsyncDisposable
     private readonly RaftClusterClient _client;
     private readonly List<NodeSupervisor> _supervisors = [];
 
-    internal Cluster(ClusterLayout layout, ChannelWriter<UpEvent> events, TimeProvider time, CancellationToken hurry)
+    internal Cluster(
+        ClusterLayout layout,
+        ChannelWriter<UpEvent> events,
+        TimeProvider time,
+        string? token,
+        CancellationToken hurry
+    )
     {
         _layout = layout;
         _events = events;
         _time = time;
         _hurry = hurry;
         _client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [.. layout.Nodes.Select(node => node.Http)], Time = time }
+            new RaftClusterOptions
+            {
+                Endpoints = [.. layout.Nodes.Select(node => node.Http)],
+                Time = time,
+                Token = token,
+            }
         );
     }
 

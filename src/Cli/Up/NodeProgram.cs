@@ -11,6 +11,9 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
 {
     private const string Name = "raftcluster-node";
 
+    /// <summary>Further arguments for each node of a local cluster.</summary>
+    internal IReadOnlyList<string> NodeArguments { get; init; } = [];
+
     /// <exception cref="UpRejectedException">The node was not built beside raftctl.</exception>
     internal static NodeProgram Find()
     {
@@ -55,6 +58,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
             "--members",
             layout.Members,
             .. (string[])(layout.Site is null ? [] : ["--site", layout.Site]),
+            .. NodeArguments,
             "--log-level",
             logLevel,
             // The node exits when its standard input closes, which happens however raftctl ends.

@@ -54,6 +54,8 @@ internal static class UpCommand
             noRestart,
             logLevel,
         };
+        var access = new LocalAccess();
+        Array.ForEach(access.Options, command.Options.Add);
         command.Validators.Add(result =>
         {
             if (result.Given(nodes) is < 1 or > MaxNodes)
@@ -89,6 +91,7 @@ internal static class UpCommand
                     return RunAsync(
                         context,
                         layoutOptions,
+                        access,
                         parsed.GetRequiredValue(logLevel),
                         restarts: !parsed.GetValue(noRestart)
                     );
@@ -101,6 +104,7 @@ internal static class UpCommand
     private static async Task<int> RunAsync(
         CommandContext context,
         LayoutOptions layoutOptions,
+        LocalAccess access,
         string logLevel,
         bool restarts
     )
@@ -110,7 +114,8 @@ internal static class UpCommand
             using var folderLock = FolderLock.Acquire(Path.GetFullPath(layoutOptions.Folder));
             var layout = ClusterLayout.Open(layoutOptions);
             Ports.MustBeFree(layout);
-            var program = NodeProgram.Find();
+            var program = NodeProgram.Find() with { NodeArguments = access.ArgumentsOf(context.Parsed) };
+            var token = access.OpenToken(context.Parsed);
             // Save only after all checks, so that a failed start leaves no layout that the next one would have to
             // match.
             layout.Save();
@@ -118,7 +123,7 @@ internal static class UpCommand
             var reporting = Reporter(context, layout).ReportAsync(events.Reader);
             try
             {
-                await KeepUpAsync(context, layout, program, logLevel, restarts, events.Writer);
+                await KeepUpAsync(context, layout, program, token, logLevel, restarts, events.Writer);
             }
             finally
             {
@@ -138,6 +143,7 @@ internal static class UpCommand
         CommandContext context,
         ClusterLayout layout,
         NodeProgram program,
+        string? token,
         string logLevel,
         bool restarts,
         ChannelWriter<UpEvent> events
@@ -145,7 +151,7 @@ internal static class UpCommand
     {
         var stop = context.Cancellation;
         // Hurry is cancelled by a second Ctrl-C, which asks to stop the nodes at once.
-        var cluster = new Cluster(layout, events, context.Terminal.Time, context.Terminal.Hurry);
+        var cluster = new Cluster(layout, events, context.Terminal.Time, token, context.Terminal.Hurry);
         try
         {
             cluster.Start(program, logLevel, restarts);

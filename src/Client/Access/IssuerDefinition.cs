@@ -7,6 +7,15 @@ namespace RaftCluster.Client;
 /// <param name="Audience">What <c>aud</c> must be or contain.</param>
 public record IssuerDefinition(string Issuer, string Audience)
 {
+    /// <summary>The audiences that are accepted too.</summary>
+    public IReadOnlyList<string>? OtherAudiences { get; init; }
+
+    /// <summary>The claim that has the audience, such as <c>client_id</c>; null for <c>aud</c>.</summary>
+    public string? AudienceClaim { get; init; }
+
+    /// <summary>What the header <c>typ</c> must be, such as <c>at+jwt</c>; null for any access or ID token.</summary>
+    public string? TokenType { get; init; }
+
     /// <summary>A JWKS of public keys; null to let the leader fetch them.</summary>
     public JsonElement? Keys { get; init; }
 
@@ -24,19 +33,36 @@ public record IssuerDefinition(string Issuer, string Audience)
 
     /// <summary>The limits of each subject, by the names of <see cref="LimitNames"/>.</summary>
     public IReadOnlyDictionary<string, long?>? Limits { get; init; }
+
+    /// <summary>The limits of single subjects, which take precedence over those of the issuer and its rules.</summary>
+    public IReadOnlyDictionary<string, IReadOnlyDictionary<string, long?>>? SubjectLimits { get; init; }
 }
 
 /// <summary>The right that a JWT with certain claims gets.</summary>
 /// <param name="Role">What it may do. <see cref="TokenRole.Site"/> is rejected.</param>
 /// <param name="On">The rows that the role is limited to, such as <c>notes/{sub}/</c>; null for all.</param>
 /// <param name="When">
-/// Claims, as JSON Pointers, each with a value that it must be or contain; null for every JWT.
+/// Claims, as JSON Pointers, each with a value that it must be or contain; null for every JWT. The suffix
+/// <c>~word</c>, as in <c>scope~word</c>, tests one word of a string.
 /// </param>
 public sealed record IssuerRule(
     TokenRole Role,
     IReadOnlyList<string>? On = null,
     IReadOnlyDictionary<string, JsonElement>? When = null
-);
+)
+{
+    /// <summary>Whether placeholders take integers, and percent-encode <c>/</c>, <c>#</c> and <c>%</c>.</summary>
+    public bool? Encode { get; init; }
+
+    /// <summary>Whether it allows leases, and so the renewal of locks, although it is limited to rows.</summary>
+    public bool? Leases { get; init; }
+
+    /// <summary>The limits of each subject that it matches, which take precedence over the issuer's.</summary>
+    public IReadOnlyDictionary<string, long?>? Limits { get; init; }
+
+    /// <summary>The bytes of keys and values that each of its scopes may hold; null for no limit.</summary>
+    public long? MaxBytes { get; init; }
+}
 
 /// <summary>An issuer as the cluster has it. A changed copy can be defined again.</summary>
 /// <param name="Name">Its name.</param>

@@ -17,7 +17,8 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         // The first argument is the token that a node has rejected, which makes the source fetch a new one.
         var token = await tokens.GetAsync(null, cancellationToken);
         var response = await SendWithAsync(request, token, cancellationToken);
-        if (response.StatusCode is not HttpStatusCode.Unauthorized)
+        var mayHaveNewClaims = response.StatusCode is HttpStatusCode.Forbidden && tokens.Renewal is not null;
+        if (response.StatusCode is not HttpStatusCode.Unauthorized && !mayHaveNewClaims)
         {
             return response;
         }
@@ -26,7 +27,9 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         try
         {
             // Null would mean that nothing was rejected, so a missing token is passed as an empty one.
-            reloaded = await tokens.GetAsync(token ?? "", cancellationToken);
+            reloaded = mayHaveNewClaims
+                ? await tokens.Renewal!.GetNewerAsync(cancellationToken)
+                : await tokens.GetAsync(token ?? "", cancellationToken);
         }
         catch
         {

@@ -59,12 +59,28 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
 
             // A renewal that was not told of the rejection may have returned the rejected token from the callback's own
             // cache. In that case loop, and start one that is told.
-            var token = _cached!.Token;
+            var token = _cached?.Token;
             var wasToldOfRejection = renewal.Rejected == rejected;
-            if (token != rejected || wasToldOfRejection)
+            if (token is not null && (token != rejected || wasToldOfRejection))
             {
                 return token;
             }
+        }
+    }
+
+    /// <summary>Asks the callback for a newer token after a missing right, such as that of a new group.</summary>
+    internal async ValueTask<string?> GetNewerAsync(CancellationToken cancellation)
+    {
+        _ = await JoinOrStart(rejected: null, time.GetUtcNow()).Failure.Task.WaitAsync(cancellation);
+        return _cached?.Token;
+    }
+
+    /// <summary>Drops the token, and the result of a renewal in progress, which may be the earlier user's.</summary>
+    internal void Forget()
+    {
+        lock (_gate)
+        {
+            (_cached, _last) = (null, null);
         }
     }
 
@@ -81,25 +97,31 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     }
 
     /// <summary>
-    /// A JWT's lifetime: from <c>iat</c> to <c>exp</c>, so that a wrong local clock does not matter, or from now if it
-    /// has no <c>iat</c>. Any other token, and a JWT without a usable <c>exp</c>, is used until a node rejects it.
+    /// A JWT's lifetime, and what is left of it, because the callback may have had it in a cache. If the local clock is
+    /// outside of the lifetime, it is taken to be wrong. Any other token is used until a node rejects it.
     /// </summary>
-    private static TimeSpan LifetimeOf(string token, DateTimeOffset now)
+    private static (TimeSpan Whole, TimeSpan Left) LifetimeOf(string token, DateTimeOffset now)
     {
         if (token.Split('.') is not [_, var payload, _])
         {
-            return _unlimited;
+            return (_unlimited, _unlimited);
         }
 
         try
         {
             using var claims = JsonDocument.Parse(Base64Url.DecodeFromChars(payload));
-            var seconds = Claim(claims, "exp") - (Claim(claims, "iat") ?? now.ToUnixTimeSeconds());
-            return seconds > 0 && seconds < _unlimited.TotalSeconds ? TimeSpan.FromSeconds(seconds.Value) : _unlimited;
+            var left = Claim(claims, "exp") - (now.ToUnixTimeMilliseconds() / 1000.0);
+            var whole = (Claim(claims, "exp") - Claim(claims, "iat")) ?? left;
+            return whole > 0 && whole < _unlimited.TotalSeconds
+                ? (
+                    TimeSpan.FromSeconds(whole.Value),
+                    TimeSpan.FromSeconds(left > 0 && left < whole ? left.Value : whole.Value)
+                )
+                : (_unlimited, _unlimited);
         }
         catch (Exception opaque) when (opaque is FormatException or JsonException or InvalidOperationException)
         {
-            return _unlimited;
+            return (_unlimited, _unlimited);
         }
 
         static double? Claim(JsonDocument claims, string name) =>
@@ -146,12 +168,15 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
             using var timeout = new CancellationTokenSource(_timeout, time);
             var renewed = await renew(renewal.Rejected, timeout.Token).AsTask().WaitAsync(timeout.Token);
             var token = HeaderText.Of(renewed, "The token");
-            // The same token keeps its times, or each renewal would extend its lifetime.
-            if (token != _cached?.Token)
+            var (whole, left) = LifetimeOf(token, renewal.StartedAt);
+            lock (_gate)
             {
-                var startedAt = renewal.StartedAt;
-                var lifetime = LifetimeOf(token, startedAt);
-                _cached = new Cached(token, startedAt + (lifetime * RenewalPoint), startedAt + lifetime);
+                // The same token keeps its times, or each renewal could extend its lifetime.
+                if (ReferenceEquals(_last, renewal) && token != _cached?.Token)
+                {
+                    var expiresAt = renewal.StartedAt + left;
+                    _cached = new Cached(token, expiresAt - (whole * (1 - RenewalPoint)), expiresAt);
+                }
             }
 
             renewal.Failure.SetResult(null);

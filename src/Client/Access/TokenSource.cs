@@ -10,6 +10,9 @@ internal sealed record TokenSource(
     Func<string?>? Peek = null
 )
 {
+    /// <summary>The cache in front of <see cref="RaftClusterOptions.RenewToken"/>; null for other sources.</summary>
+    internal TokenRenewal? Renewal { get; init; }
+
     /// <summary>Returns the source that the options name; null if the token is fixed.</summary>
     /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
     internal static TokenSource? Of(RaftClusterOptions options)
@@ -17,7 +20,7 @@ internal sealed record TokenSource(
         if (options.RenewToken is { } renew)
         {
             var renewal = new TokenRenewal(renew, options.Time);
-            return new(renewal.GetAsync, renewal.Peek);
+            return new(renewal.GetAsync, renewal.Peek) { Renewal = renewal };
         }
 
         if (options.TokenProvider is { } provider)

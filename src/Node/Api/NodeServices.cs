@@ -102,6 +102,9 @@ internal class NodeServices
 
     public WriteMemoryLimits WriteMemoryLimits { get; } = new();
 
+    /// <summary>Enforces the limits of signed-in users on the bytes that they store.</summary>
+    public StoredBytes StoredBytes { get; } = new();
+
     /// <summary>Throttles large or slow writes, so that small ones don't queue behind many of them.</summary>
     public WriteThrottle WriteThrottle { get; } = new();
 

@@ -92,6 +92,8 @@ internal static class Proposals
                 capacityProblem ??= DiskSpaceChecks.Reject(node, transaction.Span);
             }
 
+            using var space = capacityProblem is null ? node.StoredBytes.Reserve(request, transaction.Span) : null;
+            capacityProblem ??= space?.Rejection;
             if (capacityProblem is not null)
             {
                 // A retry still gets the outcome that is stored under its key.

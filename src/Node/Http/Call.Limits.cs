@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http;
 
@@ -56,7 +57,14 @@ internal sealed partial class Call
 
         _kind = kind;
         _reportsCost = Request.Headers.ContainsKey(HeaderNames.FromSite);
-        return api.Accounts.Enter(caller, kind, out _account);
+        // Only calls of the HTTP API have a route.
+        var isShort = Route is { } route && !route.Verbs[Verb].StaysOpen;
+        if (!isShort && caller.Limits.Open is not null)
+        {
+            DeadPeers.Detect(Request.HttpContext.Features);
+        }
+
+        return api.Accounts.Enter(caller, kind, out _account, isShort);
     }
 
     /// <summary>Tells the client when a request that a limit rejected may pass.</summary>

@@ -108,7 +108,9 @@ internal sealed partial class Call
 
         if (problem.Code == ProblemCode.Unauthenticated)
         {
-            headers.WWWAuthenticate = "Bearer realm=\"raftcluster\"";
+            // RFC 6750 gives no error code to a request without credentials.
+            var error = Request.Headers.Authorization.Count > 0 ? ", error=\"invalid_token\"" : "";
+            headers.WWWAuthenticate = $"Bearer realm=\"raftcluster\"{error}";
         }
 
         if (problem.Code == ProblemCode.DiskFull)

@@ -473,7 +473,7 @@ public sealed partial class AccessTests : IDisposable
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tokens/web", null, Showing(Admin))).Status);
         var refused = await node.GetAsync("/v1/kv", Showing(second));
         Assert.Equal(
-            (401, "unauthenticated", "Bearer realm=\"raftcluster\""),
+            (401, "unauthenticated", "Bearer realm=\"raftcluster\", error=\"invalid_token\""),
             (refused.Status, refused.Code, refused["WWW-Authenticate"])
         );
         Assert.Equal(404, (await node.SendAsync("DELETE", "/v1/tokens/web", null, Showing(Admin))).Status);

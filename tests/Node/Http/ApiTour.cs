@@ -151,6 +151,8 @@ internal static class ApiTour
         200 GET /v1/members
         400 POST /v1/members {}
         201 PUT /v1/issuers/a {"issuer":"a","audience":"r","keys":{"keys":[JWK,{}]},"rules":[{"role":"read","on":["t"],"when":{"a":1}}],"deny":[]}
+        200 PUT /v1/issuers/a {"issuer":"a","audience":"r","otherAudiences":["s"],"audienceClaim":"azp","tokenType":"JWT","subjectLimits":{"e":{"open":1}},"keys":{"keys":[JWK]}}
+        200 PUT /v1/issuers/a {"issuer":"a","audience":"r","keys":{"keys":[JWK]},"rules":[{"role":"write","on":["t"],"when":{"a~word":"b"},"encode":true,"leases":true,"limits":{"open":1},"maxBytes":9}]}
         200 GET /v1/issuers/a
         200 GET /v1/issuers
         200 POST /v1/issuers/a/refresh

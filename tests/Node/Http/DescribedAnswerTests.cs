@@ -18,6 +18,8 @@ public sealed class DescribedAnswerTests
     [
         // The line of an error, which FeedLimitsTests holds against the document.
         "FeedNotice.event",
+        // Only a node without a leader sends it, as in ChangesTests.
+        "FeedNotice.noLeader",
     ];
 
     private readonly List<string> _faults = [];

@@ -97,14 +97,69 @@ public sealed class IssuerKeyTests : SignInFixture
     public async Task Leader_fetches_the_keys_by_itself()
     {
         await DefineAsync();
-        Provider.Jwks = MockProvider.SetOf();
+        Provider.Jwks = MockProvider.SetOf(new TestKey("two").Jwk());
 
         await using var loop = new KeyRefreshLoop(Leader.Services);
 
         await Eventually.HoldsAsync(
             "the key is gone",
-            () => Leader.Services.IssuerKeys.Issuers.Current.Named("shop")!.Keys.Keys.IsEmpty
+            () => Leader.Services.IssuerKeys.Issuers.Current.Named("shop")!.Keys.Ids.SequenceEqual(["two"])
         );
+    }
+
+    [Fact]
+    public async Task Empty_key_set_removes_the_keys_only_for_an_administrator()
+    {
+        await DefineAsync();
+        Provider.Jwks = MockProvider.SetOf();
+
+        await using (new KeyRefreshLoop(Leader.Services))
+        {
+            await Eventually.HoldsAsync(
+                "the fetch has failed",
+                () => Leader.Services.IssuerKeys.Issuers.Current.Named("shop")!.Error is not null
+            );
+        }
+
+        await DefineAsync("{'deny':['eve']}");
+        await ExpectAsync(200, "GET /v1/whoami", Jwt());
+        await ExpectAsync(200, Refresh);
+        await ExpectAsync(200, "GET /v1/issuers");
+        await AssertRejectedAsync("key", Jwt());
+    }
+
+    [Fact]
+    public async Task Jwt_that_no_fetch_can_help_gets_401_between_fetches()
+    {
+        await DefineAsync();
+        var unknown = new TestKey("unknown");
+        Provider.Jwks = MockProvider.SetOf(new TestKey("two").Jwk());
+        await ExpectAsync(200, Refresh);
+        await ExpectAsync(200, "GET /v1/issuers");
+        await AssertRejectedAsync("key", unknown.Sign(Claims()));
+        Provider.Status = 500;
+
+        await AssertRejectedAsync("key", Jwt($"{{'iat':{Now}}}"));
+        await AssertRejectedAsync("key", unknown.Sign(Claims($"{{'iat':{Now - 60}}}")));
+        await AssertRejectedAsync("expired", unknown.Sign(Claims($"{{'exp':{Now}}}")));
+        await AssertRejectedAsync("audience", unknown.Sign(Claims("{'aud':'web'}")));
+        await ExpectAsync(503, "GET /v1/whoami", unknown.Sign(Claims($"{{'iat':{Now}}}")));
+    }
+
+    [Fact]
+    public async Task Keys_are_found_by_oauth_metadata_behind_a_byte_order_mark()
+    {
+        static string KeyWith(string id, string patch) =>
+            TestKey.Patched(TestKey.Json(new TestKey(id).Jwk()), patch).ToJsonString();
+        Provider.IsOnlyOAuth = true;
+        Provider.Jwks =
+            "\uFEFF"
+            + MockProvider.SetOf(KeyWith("spiffe", "{'use':'jwt-svid'}"), KeyWith("enc", "{'key_ops':['encrypt']}"));
+
+        var issuer = (await DefineAsync()).Json;
+
+        Assert.Equal("""["spiffe"]""", issuer.GetProperty("keyIds").GetRawText());
+        Assert.Contains("key_ops", issuer.Text("error"), StringComparison.Ordinal);
     }
 
     /// <summary>agentgateway/agentgateway#1796</summary>

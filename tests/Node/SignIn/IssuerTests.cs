@@ -33,6 +33,11 @@ public sealed class IssuerTests : SignInFixture
             ("{'issuer':null}", "issuer"),
             ("{'issuer':'kubernetes'}", "issuer"),
             ("{'audience':''}", "audience"),
+            ("{'audience':['a','b']}", "audience"),
+            ("{'audienceClaim':'/'}", "audienceClaim"),
+            ("{'subjectLimits':{'eve':{'requests':0}}}", "subjectLimits.eve.requests"),
+            ("{'rules':[{'role':'write','maxBytes':1}]}", "rules[0].maxBytes"),
+            ("{'rules':[{'role':'read','when':{'scope~word':'a b'}}]}", "rules[0].when.scope~word"),
             ("{'rule':[]}", "rule"),
             ("{'rules':[{'role':'site'}]}", "rules[0].role"),
             ("{'rules':[{'role':'read','on':[]}]}", "rules[0].on"),
@@ -145,6 +150,19 @@ public sealed class IssuerTests : SignInFixture
 
         Assert.Equal(expected.Replace('\'', '"'), System.Text.Encoding.UTF8.GetString(issuer.ToJson()));
         Assert.Equal(EntryFormats.OfIssuers, EntryCodec.FormatOf(issuer.EncodePut()));
+    }
+
+    [Theory]
+    [InlineData("{'otherAudiences':[]}")]
+    [InlineData("{'rules':[{'role':'read','encode':false}]}")]
+    [InlineData("{'rules':[{'role':'read','when':{'scope~word':'a'}}]}")]
+    public async Task Definition_that_older_nodes_reject_needs_a_newer_format(string patch)
+    {
+        await DefineAsync(patch);
+
+        var issuer = Leader.Services.IssuerKeys.Issuers.Current.Named("shop")!;
+
+        Assert.Equal(EntryFormats.OfIssuerOptions, EntryCodec.FormatOf(issuer.EncodePut()));
     }
 
     [Fact]

@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Node.SignIn;
 public sealed class JwtCheckTests : SignInFixture
 {
     [Fact]
-    public async Task Each_of_the_four_algorithms_signs_in()
+    public async Task Each_algorithm_signs_in()
     {
         var keys = KeySet.Algorithms.Select(algorithm => new TestKey(algorithm, algorithm)).ToList();
         await DefineAsync($"{{'keys':{MockProvider.SetOf([.. keys.Select(key => key.Jwk())])}}}");
@@ -56,7 +56,10 @@ public sealed class JwtCheckTests : SignInFixture
             ("signature", $"{parts[0]}.{parts[1]}.!"),
             ("signature", $"{parts[0]}.{parts[1][..^9]}.{parts[2]}"),
             ("signature", Key.Sign($"{Claims()[..^1]},\"sub\":\"bob\"}}")),
-            ("signature", Key.Sign($"{Claims()[..^1]},\"name\":\"\\ud800\"}}")),
+            ("issuer", Key.Sign(Claims().Replace("ada", "ada\\ud800", StringComparison.Ordinal))),
+            ("purpose", Key.Sign(Claims(), "{'typ':'logout+jwt'}")),
+            ("purpose", Jwt("{'events':{'http://schemas.openid.net/event/backchannel-logout':{}}}")),
+            ("purpose", Jwt("{'cnf':{'jkt':'a'}}")),
             ("signature", Key.Sign(Claims(), "{'crit':['b64']}")),
             ("signature", Jwt($"{{'pad':'{new string('x', RaftCluster.Node.Api.Jwt.MaxLength)}'}}")),
             ("key", new TestKey("two").Sign(Claims())),
@@ -78,7 +81,21 @@ public sealed class JwtCheckTests : SignInFixture
         await DefineAsync();
 
         await ExpectAsync(200, "GET /v1/whoami", Jwt($"{{'exp':{Now}.5,'nbf':{Now + 60}}}"));
+        await ExpectAsync(200, "GET /v1/whoami", Jwt("{'jti':7,'aud':[7,'raft']}"));
+        await ExpectAsync(200, "GET /v1/whoami", Key.Sign(Claims(), "{'typ':'application/at+JWT'}"));
+        await ExpectAsync(200, "GET /v1/whoami", Key.Sign($"{Claims()[..^1]},\"name\":\"\\ud83d\\ude00\\ud83d\"}}"));
         await ExpectAsync(201, "PUT /v1/tables/notes/rows/ada/1 {}", Jwt($"{{'pad':'{new string('x', 12_000)}'}}"));
+    }
+
+    [Theory]
+    [InlineData("2YotnFZFEjr1zCsicMWpAA", "opaque")]
+    [InlineData("ya29.a0AfH6SMB", "opaque")]
+    [InlineData("eyJhbGciOiJkaXIifQ..aXY.dGV4dA.dGFn", "encrypted")]
+    public async Task Access_token_of_another_form_is_named(string token, string word)
+    {
+        await DefineAsync();
+
+        Assert.Contains(word, (await ExpectAsync(401, "GET /v1/whoami", token)).Text, StringComparison.Ordinal);
     }
 
     [Fact]

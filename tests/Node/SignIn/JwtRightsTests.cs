@@ -105,8 +105,8 @@ public sealed class JwtRightsTests : SignInFixture
     [Theory]
     [InlineData("[{'role':'admin','when':{'sub':'root'}}]", 0, "no rule")]
     [InlineData("[{'role':'write','on':['notes/{groups}/']}]", 0, "no scope")]
-    [InlineData("[{'role':'write','on':['notes/{groups}/']}]", 65, "more than 64")]
-    [InlineData("[{'role':'write','on':['notes/{groups}/{groups}/{groups}/{groups}/']}]", 500, "more than 64")]
+    [InlineData("[{'role':'write','on':['notes/{groups}/']}]", 1025, "more than 1024")]
+    [InlineData("[{'role':'write','on':['notes/{groups}/{groups}/{groups}/{groups}/']}]", 500, "more than 1024")]
     public async Task Jwt_without_rights_gets_403_with_the_reason(string rules, int groups, string reason)
     {
         await DefineAsync($"{{'rules':{rules}}}");
@@ -170,21 +170,23 @@ public sealed class JwtRightsTests : SignInFixture
     [Fact]
     public void Two_subjects_never_get_overlapping_scopes()
     {
-        var subjects = Gen.String[Gen.Char["aA/#{}.*\0é\uffff"], 0, 3];
+        var subjects = Gen.String[Gen.Char["aA/#%2F{}.*\0é\uffff"], 0, 3];
         string[] templates = ["t/{sub}/", "t/{sub}#", "t/a{sub}/a", "t/{sub}/{sub}#", "t/{org}#{sub}/"];
         Gen.Select(subjects, subjects, subjects, subjects).Seeded().Sample(Check, iter: 10_000);
 
         void Check(string one, string other, string oneOrg, string otherOrg)
         {
-            foreach (var text in one == other ? [] : templates)
+            foreach (var (text, encodes) in (one == other ? [] : templates).SelectMany(WithBothModes))
             {
                 Assert.Null(ScopeTemplate.Read(text, out var template));
-                var theirs = Expand(template, other, otherOrg);
-                Assert.DoesNotContain(Expand(template, one, oneOrg), mine => theirs.Exists(mine.Covers));
+                var theirs = Expand(template, other, otherOrg, encodes);
+                Assert.DoesNotContain(Expand(template, one, oneOrg, encodes), mine => theirs.Exists(mine.Covers));
             }
         }
 
-        static List<Scope> Expand(ScopeTemplate template, string sub, string org) =>
-            template.Expand(JsonSerializer.SerializeToElement(new { sub, org }), max: 64, []);
+        static (string, bool)[] WithBothModes(string text) => [(text, false), (text, true)];
+
+        static List<Scope> Expand(ScopeTemplate template, string sub, string org, bool encodes) =>
+            template.Expand(JsonSerializer.SerializeToElement(new { sub, org }), max: 64, [], encodes);
     }
 }

@@ -21,6 +21,9 @@ internal sealed class MockProvider : IDisposable
     /// <summary>The address of the keys that discovery names; null for its own.</summary>
     public string? JwksUrl { get; set; }
 
+    /// <summary>Whether only OAuth's metadata names the keys, and OIDC discovery does not.</summary>
+    public bool IsOnlyOAuth { get; set; }
+
     /// <summary>The body at <c>/jwks</c>.</summary>
     public string Jwks { get; set; } = "";
 
@@ -63,6 +66,11 @@ internal sealed class MockProvider : IDisposable
             body = Jwks;
             http.Response.StatusCode = Status;
             http.Response.Headers["Location"] = $"{Url}/jwks";
+        }
+
+        if (IsOnlyOAuth && http.Request.RawUrl is not ("/jwks" or "/.well-known/oauth-authorization-server"))
+        {
+            http.Response.StatusCode = 404;
         }
 
         http.Response.Close(Encoding.UTF8.GetBytes(body), willBlock: false);

@@ -108,7 +108,7 @@ public abstract class SignInFixture : IAsyncLifetime
     /// <summary>Asserts that a JWT gets 401, and that the detail names exactly one check.</summary>
     private protected async Task AssertRejectedAsync(string word, string jwt)
     {
-        string[] words = ["issuer", "audience", "expired", "signature", "key", "algorithm"];
+        string[] words = ["issuer", "audience", "purpose", "expired", "signature", "key", "algorithm"];
         var detail = (await ExpectAsync(401, "GET /v1/whoami", jwt)).Json.GetProperty("detail").GetString()!;
         Assert.True(words.Where(one => detail.Contains(one, StringComparison.Ordinal)).SequenceEqual([word]), detail);
     }

@@ -12,6 +12,7 @@ internal sealed class TestKey(string? id, string algorithm = "ES256", int rsaBit
     {
         "ES256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
         "ES384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
+        "ES512" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
         _ => RSA.Create(rsaBits),
     };
 
@@ -64,8 +65,8 @@ internal sealed class TestKey(string? id, string algorithm = "ES256", int rsaBit
         JsonObject header = id is null ? new() { ["alg"] = algorithm } : new() { ["alg"] = algorithm, ["kid"] = id };
         var signed = $"{Encode(Patched(header, headerPatch).ToJsonString())}.{Encode(claims)}";
         var bytes = Encoding.ASCII.GetBytes(signed);
-        var hash = algorithm == "ES384" ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
-        var padding = algorithm == "PS256" ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
+        var hash = new HashAlgorithmName($"SHA{algorithm[2..]}");
+        var padding = algorithm[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
         var signature = _key is RSA rsa ? rsa.SignData(bytes, hash, padding) : ((ECDsa)_key).SignData(bytes, hash);
         return $"{signed}.{Base64Url.EncodeToString(signature)}";
     }

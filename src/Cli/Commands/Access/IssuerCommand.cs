@@ -18,6 +18,10 @@ internal static class IssuerCommand
         var ifMatch = WriteOptionsOf.IfMatchOption(
             "Replaces the issuer only if it is at this revision, as 'show' prints it."
         );
+        var requireKeys = new Option<bool>("--require-keys")
+        {
+            Description = "Exits with 4 if the issuer has no usable key. It is stored all the same.",
+        };
         var create = WithName(
             "create",
             "Defines an issuer, or replaces its definition. Prints the ids of its keys.\n\n"
@@ -29,11 +33,16 @@ internal static class IssuerCommand
                 var json = await InputValue.ReadObjectFileAsync(terminal, path, "the issuer", context.Cancellation);
                 var condition = context.Parsed.GetValue(ifMatch);
                 var issuer = await client.Issuers.DefineAsync(name, json, condition, context.Cancellation);
-                return await PrintKeysAsync(context, issuer);
+                await WarnOfSharedRowsAsync(context, client, issuer);
+                var exitCode = await PrintKeysAsync(context, issuer);
+                return issuer.KeyIds.Count == 0 && context.Parsed.GetValue(requireKeys)
+                    ? context.Fail(ExitCodes.Unavailable, "issuer-unavailable", "the issuer has no usable key")
+                    : exitCode;
             }
         );
         create.Add(file);
         create.Add(ifMatch);
+        create.Add(requireKeys);
         var list = new Command("list", "Lists the issuers, with the ids of their keys; NDJSON with --json.");
         list.SetAction(CommandContext.ClientAction(terminal, globals, ListAsync));
         return new("issuer", "Manages the identity providers whose JWTs the cluster accepts.")
@@ -109,6 +118,31 @@ internal static class IssuerCommand
         }
 
         return ExitCodes.Ok;
+    }
+
+    /// <summary>A claim such as <c>sub</c> is unique only within its issuer.</summary>
+    private static async Task WarnOfSharedRowsAsync(CommandContext context, RaftClusterClient client, IssuerInfo issuer)
+    {
+        foreach (var other in await client.Issuers.ListAsync(context.Cancellation))
+        {
+            if (
+                other.Name != issuer.Name
+                && PrefixesOf(issuer).Intersect(PrefixesOf(other)).FirstOrDefault() is { } shared
+            )
+            {
+                await context.Terminal.Error.WriteLineAsync(
+                    $"warning: the issuer '{other.Name}' also has a placeholder behind {RowText.Printable(shared)}, "
+                        + "so users of both with equal claims share rows"
+                );
+            }
+        }
+
+        static IEnumerable<string> PrefixesOf(IssuerInfo one) =>
+            (one.Rules ?? [])
+                .SelectMany(static rule => rule.On ?? [])
+                .Select(static scope => scope.Split('{'))
+                .Where(static parts => parts.Length > 1)
+                .Select(static parts => parts[0]);
     }
 
     private static string KeysOf(IssuerInfo issuer) =>

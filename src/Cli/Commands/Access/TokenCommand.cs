@@ -192,7 +192,11 @@ internal static class TokenCommand
         var name = Name();
         var limit = LimitOptions.Limit();
         var without = LimitOptions.Without();
-        var command = new Command("set", "Changes a token's limits, or what is taken away from it. Its secret stays.")
+        var command = new Command(
+            "set",
+            "Changes a token's limits, or what is taken away from it. Its secret stays.\n\n"
+                + "The name ISSUER:SUBJECT changes the limits of that signed-in user."
+        )
         {
             name,
             limit,
@@ -217,6 +221,11 @@ internal static class TokenCommand
                         Limits = context.Parsed.GetValue(limit),
                         Without = context.Parsed.GetResult(without) is null ? null : context.Parsed.GetValue(without),
                     };
+                    if (await SubjectLimits.TrySetAsync(context, client, tokenName, change) is { } exitCode)
+                    {
+                        return exitCode;
+                    }
+
                     if (await client.Tokens.ChangeAsync(tokenName, change, context.Cancellation) is not { } token)
                     {
                         return context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{tokenName}'");

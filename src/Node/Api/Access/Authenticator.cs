@@ -165,7 +165,7 @@ internal sealed class Authenticator(
         if (name is null)
         {
             // The token has no name, so it is not stored in the cluster and catching up would not help.
-            return (null, _unknown);
+            return (null, Unknown(token));
         }
 
         if (await CatchUpAsync() is { } notCaughtUp)
@@ -181,7 +181,7 @@ internal sealed class Authenticator(
         // Only a client that has the secret is told that the token has expired.
         return ReadToken(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
             ? (null, Expired(row))
-            : (null, _unknown);
+            : (null, Unknown(token));
     }
 
     /// <summary>
@@ -207,15 +207,34 @@ internal sealed class Authenticator(
             return (verdict.Caller, verdict.Problem);
         }
 
-        if (!await keys.RefreshThrottledAsync(issuer) || await CatchUpAsync() is not null)
+        var isFetched = await keys.RefreshThrottledAsync(issuer) && await CatchUpAsync() is null;
+        verdict = jwts.Check(jwt);
+        if (isFetched || verdict.IssuerToRefresh is null || keys.IsKeyGone(issuer, verdict.Rejected!))
         {
-            // The key may be a new one, so the client must not discard its JWT.
-            const string Detail = "the JWT's key is unknown, and its provider's keys can't be fetched now";
-            return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
+            return (verdict.Caller, verdict.Problem);
         }
 
-        verdict = jwts.Check(jwt);
-        return (verdict.Caller, verdict.Problem);
+        // The key may be a new one, so the client must not discard its JWT.
+        const string Detail =
+            "the JWT's key is unknown, and may be new: its provider's keys were fetched a moment ago, "
+            + "or can't be fetched now";
+        return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
+    }
+
+    /// <summary>Where users sign in, an unknown token is often a provider's access token in another form.</summary>
+    private Problem Unknown(string token)
+    {
+        if (token is ['e', 'y', ..] && token.AsSpan().Count('.') == 4)
+        {
+            return Unauthenticated("the token is an encrypted JWT: have the provider sign it without encryption");
+        }
+
+        return keys.Issuers.Current.All.IsEmpty
+            ? _unknown
+            : Unauthenticated(
+                $"{_unknown.Detail}. It is no JWT either: if it is a provider's opaque access token, "
+                    + "ask the provider for a JWT with this cluster's audience"
+            );
     }
 
     /// <summary>Whether a token has expired.</summary>

@@ -44,6 +44,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>Its rate limits on each node. They are unrelated to <see cref="IsLimited"/>.</summary>
     public CallerLimits Limits { get; init; } = CallerLimits.None;
 
+    /// <summary>Its writable scopes, the highest limit on stored bytes first; empty if none has a limit.</summary>
+    public ImmutableArray<ScopeQuota> Quotas { get; init; } = [];
+
     /// <summary>The parts of the API that it may not use, although its right includes them.</summary>
     public Capability Without { get; init; }
 
@@ -245,5 +248,10 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Problem OutOfScope(string what) =>
         new(ProblemCode.Forbidden, $"the token '{Name}' is for {FormatScopes()}, and not for {what}");
 
-    private string FormatScopes() => On.IsEmpty ? "no rows" : string.Join(", ", On);
+    private string FormatScopes()
+    {
+        const int MaxListed = 64;
+        var rest = On.Length > MaxListed ? $" and {On.Length - MaxListed} more" : "";
+        return On.IsEmpty ? "no rows" : string.Join(", ", On.Take(MaxListed)) + rest;
+    }
 }

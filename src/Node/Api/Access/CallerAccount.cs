@@ -49,8 +49,9 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     /// <param name="limits">The caller's current limits.</param>
     /// <param name="kind">The kind of the request.</param>
     /// <param name="rejection">Why it may not pass; null if it may.</param>
+    /// <param name="spareSlots">By how many requests it may exceed the limit <c>open</c>.</param>
     /// <returns>False if the account was removed from its table meanwhile, and nothing was decided.</returns>
-    public bool TryEnter(CallerLimits limits, RequestKind kind, out Problem? rejection)
+    public bool TryEnter(CallerLimits limits, RequestKind kind, out Problem? rejection, long spareSlots = 0)
     {
         lock (_gate)
         {
@@ -61,18 +62,18 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
             }
 
             Apply(limits);
-            rejection = Enter(kind);
+            rejection = Enter(kind, spareSlots);
             return true;
         }
     }
 
     /// <summary>Admits a further request that an open one carries, such as a watch on its stream.</summary>
     /// <returns>Why it may not pass; null if it counts as open until <see cref="Leave"/>.</returns>
-    public Problem? Enter(RequestKind kind)
+    public Problem? Enter(RequestKind kind, long spareSlots = 0)
     {
         lock (_gate)
         {
-            var rejection = kind == RequestKind.Exempt ? TryTakeExempt() : CheckOrdinary(kind);
+            var rejection = kind == RequestKind.Exempt ? TryTakeExempt() : CheckOrdinary(kind, spareSlots);
             if (rejection is null)
             {
                 _open++;
@@ -245,9 +246,9 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     }
 
     /// <summary>Checks an ordinary request against the open slots, and the rates that apply to its kind.</summary>
-    private Problem? CheckOrdinary(RequestKind kind)
+    private Problem? CheckOrdinary(RequestKind kind, long spareSlots)
     {
-        if (_limits.Open is { } maxOpen && _open >= maxOpen)
+        if (_limits.Open is { } maxOpen && _open >= maxOpen + spareSlots)
         {
             return Reject(Limit.Open, TimeSpan.Zero);
         }

@@ -40,15 +40,18 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     /// <param name="caller">Its caller.</param>
     /// <param name="kind">Its kind.</param>
     /// <param name="account">The account that the request must leave when it ends; null if it is rejected.</param>
+    /// <param name="isShort">Whether it is known to end by itself, unlike a feed.</param>
     /// <returns>Why it may not pass; null if it may.</returns>
-    public Problem? Enter(Caller caller, RequestKind kind, out CallerAccount? account)
+    public Problem? Enter(Caller caller, RequestKind kind, out CallerAccount? account, bool isShort = false)
     {
+        // A user whose tabs and devices hold all slots with their feeds must still be able to save.
+        var spareSlots = isShort && caller.Issuer is not null ? (caller.Limits.Open ?? 0) / 8 : 0;
         Problem? rejection;
         // TryEnter returns false only if a sweep has just removed the account. Then look it up again.
         do
         {
             account = _accounts.GetValueOrDefault(caller.Name) ?? Add(caller);
-        } while (!account.TryEnter(caller.Limits, kind, out rejection));
+        } while (!account.TryEnter(caller.Limits, kind, out rejection, spareSlots));
 
         account = rejection is null ? account : null;
         return rejection;

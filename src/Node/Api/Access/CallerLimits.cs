@@ -64,6 +64,14 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
             Open ?? defaults.Open
         );
 
+    /// <summary>The higher value of each limit that both set, and otherwise the one that is set.</summary>
+    public CallerLimits Max(CallerLimits other)
+    {
+        return new(Higher(Limit.Requests), Higher(Limit.WriteBytes), Higher(Limit.ReadBytes), Higher(Limit.Open));
+
+        long? Higher(Limit limit) => this[limit] > other[limit] ? this[limit] : other[limit] ?? this[limit];
+    }
+
     /// <summary>Writes the member <c>limits</c>, unless there are none.</summary>
     public void Write(Utf8JsonWriter json)
     {
@@ -84,7 +92,8 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
         json.WriteEndObject();
     }
 
-    private ValidationError? Merge(JsonElement json, out CallerLimits merged)
+    /// <summary>Applies an object of limits as a merge patch.</summary>
+    public ValidationError? Merge(JsonElement json, out CallerLimits merged)
     {
         if (json.ValueKind == JsonValueKind.Null)
         {

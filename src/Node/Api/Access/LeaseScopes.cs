@@ -54,6 +54,8 @@ internal sealed class LeaseScopes
     public static ImmutableArray<string> DescribeCreator(RequestContext request) =>
         request.Caller switch
         {
+            // A user's scopes change with each JWT, and may be more than a lease can record.
+            { IsLimited: true, Issuer: not null } user => [CreatorPrefix + user.Name],
             // WithoutRoles is null for a caller that has no roles. On lists a caller's scopes.
             { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
             { WithoutRoles: not null } user when CanRecordUserNames(request.Node) => [CreatorPrefix + user.Name],

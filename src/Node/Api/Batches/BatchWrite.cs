@@ -238,6 +238,11 @@ internal static class BatchWrite
     {
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
         {
+            if (StoredBytes.AppliesTo(request))
+            {
+                return null;
+            }
+
             var transactions = new ReadOnlyMemory<byte>[items.Length];
             for (var at = 0; at < items.Length; at++)
             {

@@ -300,7 +300,11 @@ internal static partial class ReplicaRowRequests
         string? generatedKey = null
     )
     {
-        if (RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true)) is { } forbidden)
+        var isDelete = write is { Value: null, Steps: null };
+        var forbidden =
+            RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
+            ?? (isDelete ? null : StoredBytes.RejectLeaderless(request, table.Name, key));
+        if (forbidden is not null)
         {
             await request.RejectAsync(forbidden);
             return;

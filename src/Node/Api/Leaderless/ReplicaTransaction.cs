@@ -44,6 +44,7 @@ internal static class ReplicaTransaction
         RowOptions options = default;
         var problem =
             RequestAccess.CheckTransaction(request, input)
+            ?? StoredBytes.RejectLeaderless(request, table.Name, adds[0].Key)
             ?? ReplicaOptions.OfWrite(request, table, n: null, out options)
             ?? (inputError is null ? null : Rejections.OfInput(inputError))
             ?? ReplicaRowRequests.CheckSteps(request, steps, retry);

@@ -56,6 +56,12 @@ internal static class ProposalPath
                     return conclude(request, null, new Result.Rejected(full));
                 }
 
+                using var space = node.StoredBytes.Reserve(request, transaction.Span);
+                if (space?.Rejection is { } overQuota)
+                {
+                    return conclude(request, null, new Result.Rejected(overQuota));
+                }
+
                 var proposal = examined.IsLarge
                     ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(
                         node,
@@ -71,8 +77,9 @@ internal static class ProposalPath
                 }
             }
 
-            // The leader must examine a removal of many rows, so it gets the request itself, and not the transaction.
-            var forwarded = new ForwardedTransaction(transactions: removesMany ? null : [transaction]);
+            // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
+            var needsLeader = removesMany || StoredBytes.AppliesTo(request);
+            var forwarded = new ForwardedTransaction(transactions: needsLeader ? null : [transaction]);
 
             // This node does not lead, or it led a moment ago and has rejected the proposal (isRejectedHere). A result
             // of null means that it should try again.

@@ -99,6 +99,7 @@ internal static class WritePath
         /// </summary>
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
             request.RejectionUnlessReplayed is null
+            && !StoredBytes.AppliesTo(request)
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]
                 : null;

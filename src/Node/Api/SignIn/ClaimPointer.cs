@@ -12,6 +12,9 @@ internal sealed record ClaimPointer(string Text, ImmutableArray<string> Segments
     /// <summary>What a pointer looks like, for a message.</summary>
     public const string Form = "a name such as sub, or a JSON Pointer such as /realm/roles, with ~1 for a / in a name";
 
+    /// <summary>The pointer to a claim at the top level.</summary>
+    public static ClaimPointer Of(string name) => new(name, [name]);
+
     /// <summary>Parses a pointer; null if it is malformed.</summary>
     public static ClaimPointer? Parse(string text)
     {
@@ -44,6 +47,10 @@ internal sealed record ClaimPointer(string Text, ImmutableArray<string> Segments
             _ => [value],
         };
     }
+
+    /// <summary>Whether the claim is or contains one of some strings.</summary>
+    public bool HasAny(JsonElement claims, ImmutableArray<string> texts) =>
+        ValuesIn(claims).Any(value => value.ValueKind == JsonValueKind.String && texts.Contains(value.GetString()!));
 
     /// <summary>A member of an object, or an element of an array by its index; undefined if there is none.</summary>
     private static JsonElement Child(JsonElement parent, string name) =>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
@@ -17,6 +18,9 @@ namespace RaftCluster.Node.Api;
 /// <param name="Revision">The revision of its row; 0 before it is stored.</param>
 internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet Keys, string? Error, long Revision = 0)
 {
+    /// <summary>The ids of the keys that the provider has withdrawn most recently, the newest first.</summary>
+    public ImmutableArray<string> Withdrawn { get; init; } = [];
+
     /// <summary>The error for an issuer that does not exist.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no issuer '{name}'", "name");
 
@@ -29,18 +33,26 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             IssuerDefinition.Parse(json.GetProperty("definition"), out var definition)
             ?? (json.Member("fetched") is { } keys ? KeySet.Parse(keys, out fetched) : null);
         var name = Encoding.UTF8.GetString(row.Key.Span);
+        var withdrawn = ClaimPointer.Of("withdrawn").ValuesIn(json).Select(static id => id.GetString()!);
         return fault is null
             ? new(name, definition, definition.Keys ?? fetched, json.Text("error"), row.Revision)
+            {
+                Withdrawn = [.. withdrawn],
+            }
             : throw new InvariantException($"a stored issuer is valid, but {fault.Path} {fault.Detail}");
     }
 
     /// <summary>The issuer after a fetch. A failed fetch leaves the known keys.</summary>
-    public Issuer After(FetchedKeys fetched) =>
-        this with
+    public Issuer After(FetchedKeys fetched)
+    {
+        var keys = fetched.Keys ?? Keys;
+        return this with
         {
-            Keys = fetched.Keys ?? Keys,
+            Keys = keys,
             Error = fetched.Failure ?? fetched.Keys?.Error,
+            Withdrawn = [.. Keys.Ids.Concat(Withdrawn).Except(keys.Ids).Take(KeySet.MaxKeys)],
         };
+    }
 
     /// <summary>Serializes the issuer for its row.</summary>
     public byte[] ToJson() =>
@@ -55,6 +67,17 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             {
                 json.WritePropertyName("fetched");
                 Keys.Write(json);
+            }
+
+            if (!Withdrawn.IsEmpty)
+            {
+                json.WriteStartArray("withdrawn");
+                foreach (var id in Withdrawn)
+                {
+                    json.WriteStringValue(id);
+                }
+
+                json.WriteEndArray();
             }
 
             if (Error is not null)
@@ -81,6 +104,6 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             Revision
         );
         var transaction = new Transaction(Requires: [], If: Revision == 0 ? [] : [isUnchanged], Then: [put], Else: []);
-        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfIssuers, transaction);
+        return EntryCodec.EncodeTransactionWithFormat(Definition.Format, transaction);
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -29,9 +30,34 @@ internal sealed record IssuerDefinition(
 {
     public const int MaxRules = 64;
     public const int MaxDenied = 1000;
+    public const int MaxOtherAudiences = 64;
+    public const int MaxLimitedSubjects = 1000;
+
+    private static readonly string[] _optionMembers = ["otherAudiences", "audienceClaim", "tokenType", "subjectLimits"];
 
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>
     private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision"];
+
+    /// <summary>The audiences that are accepted besides <see cref="Audience"/>.</summary>
+    public ImmutableArray<string> OtherAudiences { get; init; } = [];
+
+    /// <summary>The claim that names a JWT's audience.</summary>
+    public ClaimPointer AudienceClaim { get; init; } = ClaimPointer.Of("aud");
+
+    /// <summary>What the header <c>typ</c> must be; null for any access token or ID token.</summary>
+    public string? TokenType { get; init; }
+
+    /// <summary>The limits of single subjects, which take precedence over all others.</summary>
+    public Dictionary<string, CallerLimits> SubjectLimits { get; init; } = [];
+
+    /// <summary>
+    /// The oldest entry format whose readers can parse it. A member counts even if it is empty, because older nodes
+    /// reject its name.
+    /// </summary>
+    public byte Format =>
+        _optionMembers.Any(name => Json.Member(name) is not null) || Rules.Any(static rule => rule.HasOptions)
+            ? EntryFormats.OfIssuerOptions
+            : EntryFormats.OfIssuers;
 
     /// <summary>Parses a definition.</summary>
     public static ValidationError? Parse(JsonElement json, out IssuerDefinition definition)
@@ -39,6 +65,11 @@ internal sealed record IssuerDefinition(
         // The definition keeps the element, so it must outlive the caller's document.
         json = json.Clone();
         var reader = new ObjectReader(json);
+        if (reader.Kind("audience") == JsonValueKind.Array)
+        {
+            reader.Fail("audience", "is a list: give it one audience, and put the others into otherAudiences");
+        }
+
         definition = new(
             RequiredText("issuer"),
             RequiredText("audience"),
@@ -49,7 +80,13 @@ internal sealed record IssuerDefinition(
             reader.List<string>("deny", min: 0, MaxDenied, ObjectReader.ParseText).ToFrozenSet(StringComparer.Ordinal),
             CallerLimits.Read(reader),
             json
-        );
+        )
+        {
+            OtherAudiences = reader.List<string>("otherAudiences", min: 0, MaxOtherAudiences, ObjectReader.ParseText),
+            AudienceClaim = reader.Parse("audienceClaim", ParseClaim, absent: ClaimPointer.Of("aud")),
+            TokenType = reader.Text("tokenType"),
+            SubjectLimits = reader.Parse<Dictionary<string, CallerLimits>>("subjectLimits", ParseSubjectLimits, []),
+        };
         if (definition is { Keys: not null } and ({ KeysUrl: not null } or { Ca: not null }))
         {
             reader.Fail(
@@ -86,5 +123,32 @@ internal sealed record IssuerDefinition(
         {
             member.WriteTo(json);
         }
+    }
+
+    private static ValidationError? ParseClaim(JsonElement json, out ClaimPointer claim)
+    {
+        claim = (json.ValueKind == JsonValueKind.String ? ClaimPointer.Parse(json.GetString()!) : null)!;
+        return claim is null ? new ValidationError("", $"names no claim: a claim is {ClaimPointer.Form}") : null;
+    }
+
+    private static ValidationError? ParseSubjectLimits(JsonElement json, out Dictionary<string, CallerLimits> limits)
+    {
+        limits = new(StringComparer.Ordinal);
+        if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MaxLimitedSubjects)
+        {
+            return new ValidationError("", $"is not an object of at most {MaxLimitedSubjects} subjects and limits");
+        }
+
+        foreach (var subject in json.EnumerateObject())
+        {
+            if (CallerLimits.None.Merge(subject.Value, out var ofSubject) is { } fault)
+            {
+                return fault.In(JsonPaths.Member("", subject.Name));
+            }
+
+            limits[subject.Name] = ofSubject;
+        }
+
+        return null;
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Budgets;
@@ -39,6 +40,12 @@ internal sealed class IssuerKeys(
 
     private static readonly TimeSpan _throttledTimeout = KeyFetcher.Timeout + TimeSpan.FromSeconds(2);
 
+    /// <summary>The claim <c>iat</c> has whole seconds, and comes from another clock.</summary>
+    private static readonly TimeSpan _issueTolerance = TimeSpan.FromSeconds(2);
+
+    // For each issuer, when the last successful fetch that this node knows of began.
+    private readonly ConcurrentDictionary<string, DateTimeOffset> _fetchedAt = new(StringComparer.Ordinal);
+
     // The lock guards the last throttled attempt of each issuer, which is kept until its pause has passed.
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Attempt> _throttled = [];
@@ -53,9 +60,15 @@ internal sealed class IssuerKeys(
     /// <summary>Fetches an issuer's keys now, on the leader.</summary>
     /// <param name="name">The issuer's name.</param>
     /// <param name="timeout">How long the provider may take.</param>
+    /// <param name="acceptsEmpty">Whether an empty JWKS removes all keys, as when an administrator asks.</param>
     /// <param name="cancellation">Ends the attempt.</param>
     /// <returns>The issuer, or why it could not be refreshed; null if this node does not lead.</returns>
-    public async ValueTask<Result?> RefreshAsync(string name, TimeSpan timeout, CancellationToken cancellation)
+    public async ValueTask<Result?> RefreshAsync(
+        string name,
+        TimeSpan timeout,
+        bool acceptsEmpty,
+        CancellationToken cancellation
+    )
     {
         // Each round first catches up with the committed rows, so that it fetches for the issuer's newest definition.
         while (await gate.ConfirmAsync(cancellation) == ReadGateResult.Open)
@@ -65,7 +78,9 @@ internal sealed class IssuerKeys(
                 return new Result.Rejected(Issuer.Absent(name));
             }
 
+            var startedAt = consensus.Clock.GetUtcNow();
             var fetched = await fetcher.FetchAsync(issuer.Definition, timeout, cancellation);
+            fetched = acceptsEmpty ? fetched : fetched.FailedIfEmpty();
             // A failed fetch leaves the known keys, and records its error.
             var updated = issuer.After(fetched);
             if (!cancellation.IsCancellationRequested && !HaveSameRow(updated, issuer))
@@ -86,7 +101,13 @@ internal sealed class IssuerKeys(
                 }
             }
 
-            return fetched.Failure is { } failure ? Unavailable(failure) : Found(updated);
+            if (fetched.Failure is { } failure)
+            {
+                return Unavailable(failure);
+            }
+
+            _fetchedAt[name] = startedAt;
+            return Found(updated);
         }
 
         return cancellation.IsCancellationRequested ? Unavailable("no leader responded in time") : null;
@@ -116,6 +137,14 @@ internal sealed class IssuerKeys(
         }
     }
 
+    /// <summary>
+    /// Whether the unknown key of a JWT can't be a new one: the provider has withdrawn it, or has listed its keys
+    /// without it since the JWT was issued.
+    /// </summary>
+    public bool IsKeyGone(string name, Jwt jwt) =>
+        (jwt.Header.Text("kid") is { } id && issuers.Current.Named(name)?.Withdrawn.Contains(id) == true)
+        || (_fetchedAt.TryGetValue(name, out var fetchedAt) && jwt.TimeOf("iat") < fetchedAt - _issueTolerance);
+
     /// <summary>Serves a request to refresh an issuer, on a node that believes it leads.</summary>
     /// <returns>Null if this node does not lead.</returns>
     public async ValueTask<Result?> ServeAsync(
@@ -130,7 +159,7 @@ internal sealed class IssuerKeys(
         if (!isThrottled || issuers.Current.Named(name) is null)
         {
             // The provider gets half of the request's time, which leaves the rest for storing the result.
-            return await RefreshAsync(name, request.Options.Wait / 2, deadline);
+            return await RefreshAsync(name, request.Options.Wait / 2, acceptsEmpty: true, deadline);
         }
 
         return await RefreshThrottledAsync(name) && issuers.Current.Named(name) is { } issuer
@@ -158,9 +187,23 @@ internal sealed class IssuerKeys(
         using var limit = new TimeLimit(_throttledTimeout, time, stopping);
         try
         {
-            return leads
-                ? await RefreshAsync(name, KeyFetcher.Timeout, limit.Token) is Result.IssuerFound
-                : await callLeader(await consensus.WaitForLeaderAsync(limit.Token), name, limit.Token);
+            if (leads)
+            {
+                return await RefreshAsync(name, KeyFetcher.Timeout, acceptsEmpty: false, limit.Token)
+                    is Result.IssuerFound;
+            }
+
+            // The leader may share a fetch that was already running.
+            var startedAt = consensus.Clock.GetUtcNow() - _throttledTimeout;
+            var isFetched =
+                await callLeader(await consensus.WaitForLeaderAsync(limit.Token), name, limit.Token)
+                && await gate.ConfirmAsync(limit.Token) == ReadGateResult.Open;
+            if (isFetched)
+            {
+                _fetchedAt[name] = startedAt;
+            }
+
+            return isFetched;
         }
         catch (OperationCanceledException)
         {

@@ -58,14 +58,17 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         }
 
         // If the fetch has failed, the old keys stay valid, but only if they came from the same place.
-        var fallbackKeys = old?.Definition.FetchesLike(definition) == true ? old.Keys : KeySet.Empty;
+        var known = old?.Definition.FetchesLike(definition) == true ? old : null;
 
         // A deletion or a refresh of the keys may overtake this write, so If-Match must be checked again when it is
         // applied. EncodePut makes the issuer's revision the condition of the put. With 0 there is no condition.
         var requiredRevision = request.Options.IfMatch is null ? 0 : oldRevision;
 
         // After puts in the fetched keys, or the error of the fetch.
-        _issuer = new Issuer(name, definition, fallbackKeys, Error: null, requiredRevision).After(_fetched!.Value);
+        _issuer = new Issuer(name, definition, known?.Keys ?? KeySet.Empty, Error: null, requiredRevision)
+        {
+            Withdrawn = known?.Withdrawn ?? [],
+        }.After(_fetched!.Value.FailedIfEmpty());
         if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
         {
             var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
-using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 
 namespace RaftCluster.Node.Api;
@@ -15,8 +16,6 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
     public const int MaxLength = 16 << 10;
 
     private const int MaxQuotedLength = 100;
-
-    private static readonly JsonWebTokenHandler _handler = new();
 
     // The library's cache would retain the keys that an issuer has dropped.
     private static readonly CryptoProviderFactory _crypto = new() { CacheSignatureProviders = false };
@@ -47,11 +46,31 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
             ? "(none)"
             : $"'{string.Concat(text.Take(MaxQuotedLength).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}'";
 
-    /// <summary>Whether <c>aud</c> is or contains an audience.</summary>
-    public bool IsFor(string audience) =>
-        new ClaimPointer(Text: "aud", Segments: ["aud"])
-            .ValuesIn(Claims)
-            .Any(value => value.ValueKind == JsonValueKind.String && value.ValueEquals(audience));
+    /// <summary>Why it is not meant as a bearer's credential (RFC 8725, 3.11; RFC 9449, 7.2); null if it is.</summary>
+    /// <param name="requiredType">What <c>typ</c> must be; null for any access token or ID token.</param>
+    public string? FindOtherPurpose(string? requiredType)
+    {
+        var type = ShortType(Header.Text("typ") ?? "");
+        var fits = requiredType is null
+            ? type is "AT+JWT" or "ID+JWT" or "ID_TOKEN+JWT" || !type.EndsWith("+JWT", StringComparison.Ordinal)
+            : type == ShortType(requiredType);
+        if (!fits)
+        {
+            return $"its typ is {Quote(Header.Text("typ"))}";
+        }
+
+        if (Claims.Member("events")?.Member("http://schemas.openid.net/event/backchannel-logout") is not null)
+        {
+            return "it announces a logout";
+        }
+
+        return Claims.Member("cnf") is { ValueKind: JsonValueKind.Object }
+            ? "its cnf asks for a proof of possession, which nodes do not check"
+            : null;
+
+        static string ShortType(string text) =>
+            text.ToUpperInvariant().Replace("APPLICATION/", "", StringComparison.Ordinal);
+    }
 
     /// <summary>
     /// The time in a claim such as <c>exp</c>, which is in seconds since 1970; null if it is missing or not a number.
@@ -65,23 +84,28 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
             : null;
 
     /// <summary>Verifies the signature. The header can name no other key than these, and nothing is fetched.</summary>
-    public bool IsSignedBy(IEnumerable<SigningKey> keys)
+    /// <remarks>The library's handler is not used, because it reports an unusual claim as a wrong signature.</remarks>
+    public bool IsSignedBy(SigningKey key, string algorithm)
     {
-        // JwtCallers checks the claims itself, by the cluster's clock and again at each use of a cached JWT.
-#pragma warning disable CA5404
-        var parameters = new TokenValidationParameters
+        var dot = Text.LastIndexOf('.');
+        var signature = Text.AsSpan(dot + 1);
+        if (!Base64Url.IsValid(signature, out var length) || length == 0)
         {
-            IssuerSigningKeys = [.. keys.Select(static key => key.Key)],
-            ValidAlgorithms = KeySet.Algorithms,
-            CryptoProviderFactory = _crypto,
-            ValidateIssuer = false,
-            ValidateAudience = false,
-            ValidateLifetime = false,
-        };
-#pragma warning restore CA5404
+            return false;
+        }
 
-        // The library is asynchronous only to fetch keys through a configuration manager. It has none here, so the task
-        // is already complete.
-        return _handler.ValidateTokenAsync(Text, parameters) is { IsCompletedSuccessfully: true, Result.IsValid: true };
+        var verifier = _crypto.CreateForVerifying(key.Key, algorithm);
+        try
+        {
+            return verifier.Verify(Encoding.UTF8.GetBytes(Text, 0, dot), Base64Url.DecodeFromChars(signature));
+        }
+        catch (CryptographicException)
+        {
+            return false;
+        }
+        finally
+        {
+            _crypto.ReleaseSignatureProvider(verifier);
+        }
     }
 }

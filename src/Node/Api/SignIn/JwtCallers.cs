@@ -15,11 +15,15 @@ internal readonly record struct JwtVerdict(Caller? Caller, Problem? Problem)
 
     /// <summary>The name of an issuer whose provider may have the JWT's key by now.</summary>
     public string? IssuerToRefresh { get; init; }
+
+    /// <summary>The JWT that is rejected, unless the rejection is final. Nothing in it can be trusted.</summary>
+    public Jwt? Rejected { get; init; }
 }
 
 /// <summary>
 /// Identifies callers by their JWTs, from the local rows and without waiting. A verified JWT is cached until its issuer
-/// changes. Each rejection names its check by one word: issuer, audience, expired, signature, key or algorithm.
+/// changes. Each rejection names its check by one word: issuer, audience, purpose, expired, signature, key or
+/// algorithm.
 /// </summary>
 /// <param name="issuers">The issuers.</param>
 /// <param name="cluster">Provides the clock by which JWTs expire.</param>
@@ -66,18 +70,27 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
 
         if (_lastRejected is { } last && last.Digest == digest && last.Index == snapshot.Index)
         {
-            return last.Verdict;
+            return ExpiredOr(last.Verdict, grace);
         }
 
         if (Verify(token.ToString(), snapshot, out var verified) is { } rejection)
         {
             _lastRejected = new(digest, snapshot.Index, rejection);
-            return rejection;
+            return ExpiredOr(rejection, grace);
         }
 
         Remember(digest, verified);
         return Admit(verified, snapshot, grace);
     }
+
+    /// <summary>No newer issuer or key can make an expired JWT valid, so its client must not retry.</summary>
+    private JwtVerdict ExpiredOr(JwtVerdict rejection, TimeSpan grace) =>
+        rejection.Rejected?.TimeOf("exp") is { } end && cluster.Clock.GetUtcNow() - grace >= end
+            ? Expired(end)
+            : rejection;
+
+    private static JwtVerdict Expired(DateTimeOffset end) =>
+        RejectFinally($"the JWT expired at {Measures.FormatMoment(end)}");
 
     private static bool IsIssuerUnchanged(Verified cached, IssuerSnapshot snapshot) =>
         snapshot.Named(cached.Caller.Issuer!)?.Revision == cached.Revision;
@@ -89,7 +102,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         var caller = verified.Caller;
         if (now - grace >= caller.Expires)
         {
-            return RejectFinally($"the JWT expired at {Measures.FormatMoment(caller.Expires.Value)}");
+            return Expired(caller.Expires.Value);
         }
 
         if (now + _leeway < verified.NotBefore)
@@ -123,16 +136,25 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             return RejectFinally($"the JWT's algorithm is {Jwt.Quote(algorithm)}, and not one of {accepted}");
         }
 
-        if (snapshot.OfIss(jwt.Claims.Text("iss")) is not { } issuer)
+        if ((CheckTimes(jwt) ?? CheckSubject(jwt)) is { } final)
         {
-            return Reject($"the JWT's issuer {Jwt.Quote(jwt.Claims.Text("iss"))} is not defined in this cluster");
+            return final;
         }
 
-        // Each check returns its rejection, or null. The times come first, because the JWT library reports an
-        // unreadable time as a wrong signature.
-        if ((CheckTimes(jwt) ?? CheckSignature(jwt, algorithm, issuer) ?? CheckClaims(jwt, issuer)) is { } rejection)
+        var iss = jwt.Claims.Text("iss");
+        if (snapshot.OfIss(iss) is not { } issuer)
         {
-            return rejection;
+            return Reject($"the JWT's issuer {Jwt.Quote(iss)} is not defined in this cluster") with { Rejected = jwt };
+        }
+
+        // Each check returns its rejection, or null. The claims come first, because an unknown key may cause a fetch
+        // and a retry. Only a valid signature may learn that its subject is denied.
+        if (
+            (CheckClaims(jwt, issuer) ?? CheckSignature(jwt, algorithm, issuer) ?? CheckDenial(jwt, issuer)) is
+            { } failed
+        )
+        {
+            return failed with { Rejected = jwt };
         }
 
         var caller = JwtRights.CallerOf(issuer, jwt.Claims, jwt.TimeOf("exp")!.Value);
@@ -155,7 +177,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         // The header kid names the signing key. If the JWT or a key has no kid, that key is a candidate too.
         var named = issuer.Keys.Keys.Where(key => id is null || key.Id is null || key.Id == id).ToList();
         var fitting = named.FindAll(key => key.Algorithms.Contains(algorithm));
-        if (fitting.Count > 0 && jwt.IsSignedBy(fitting))
+        if (fitting.Exists(key => jwt.IsSignedBy(key, algorithm)))
         {
             return null;
         }
@@ -175,22 +197,30 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         return rejection with { IssuerToRefresh = mayBeNew ? issuer.Name : null };
     }
 
+    private static JwtVerdict? CheckSubject(Jwt jwt) =>
+        jwt.Claims.Text("sub") is not { Length: > 0 and <= MaxSubjectLength } sub || sub.Any(char.IsControl)
+            ? RejectFinally($"the JWT's issuer gave it no sub of 1 to {MaxSubjectLength} printable characters")
+            : null;
+
     private static JwtVerdict? CheckClaims(Jwt jwt, Issuer issuer)
     {
-        if (!jwt.IsFor(issuer.Definition.Audience))
+        var definition = issuer.Definition;
+        var audiences = definition.OtherAudiences.Insert(0, definition.Audience);
+        if (!definition.AudienceClaim.HasAny(jwt.Claims, audiences))
         {
-            return Reject($"the JWT's audience is not '{issuer.Definition.Audience}'");
+            var accepted = string.Join("' or '", audiences);
+            return Reject($"the JWT's audience is not '{accepted}' in its claim {definition.AudienceClaim.Text}");
         }
 
-        if (jwt.Claims.Text("sub") is not { Length: > 0 and <= MaxSubjectLength } sub || sub.Any(char.IsControl))
-        {
-            return RejectFinally($"the JWT's issuer gave it no sub of 1 to {MaxSubjectLength} printable characters");
-        }
-
-        return issuer.Definition.Deny.Contains(sub)
-            ? Reject($"the issuer '{issuer.Name}' denies the subject '{sub}'")
+        return jwt.FindOtherPurpose(definition.TokenType) is { } reason
+            ? Reject($"the JWT has another purpose: {reason}")
             : null;
     }
+
+    private static JwtVerdict? CheckDenial(Jwt jwt, Issuer issuer) =>
+        jwt.Claims.Text("sub") is { } sub && issuer.Definition.Deny.Contains(sub)
+            ? Reject($"the issuer '{issuer.Name}' denies the subject '{sub}'")
+            : null;
 
     private void Remember(Digest digest, Verified verified)
     {

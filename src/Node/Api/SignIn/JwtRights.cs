@@ -17,7 +17,9 @@ internal sealed record RuleNotes(ImmutableArray<string> Ignored, string? WhyNoRi
 internal static class JwtRights
 {
     /// <summary>The maximum number of scopes of one JWT.</summary>
-    public const int MaxScopes = 64;
+    public const int MaxScopes = 1024;
+
+    private const int MaxNotes = 64;
 
     /// <summary>Builds the caller. One without rights is still identified, so that it can be told why.</summary>
     /// <param name="issuer">The JWT's issuer.</param>
@@ -31,9 +33,12 @@ internal static class JwtRights
         var onAllRows =
             rules.Where(static rule => rule.On.IsEmpty).Max(static rule => (Right?)rule.Right) ?? Right.None;
         HashSet<string> ignored = [];
+        // A rule that is covered by one for all rows adds nothing. A rule with the role write also allows reading.
+        var granted = Expand(rules.Where(rule => rule.Right > onAllRows), claims, ignored, out var tooLarge);
         var readable = ScopesOf(Right.Read);
         var writable = ScopesOf(Right.Write);
-        var whyNoRights = WhyNoRights(rules.Count, readable.Length, onAllRows, ignored);
+        string[] notes = [.. tooLarge.Concat(ignored).Take(MaxNotes)];
+        var whyNoRights = WhyNoRights(rules.Count, readable.Length, onAllRows, notes);
 
         // The base caller has only the right on all rows, which may be none. Combine adds the rights on scopes.
         var baseCaller = new Caller(name, onAllRows, [])
@@ -43,39 +48,103 @@ internal static class JwtRights
             OutcomeOwner = name,
             Expires = expires,
             Issuer = issuer.Name,
-            Limits = issuer.Definition.Limits,
-            RuleNotes = new([.. ignored.Take(MaxScopes)], whyNoRights),
+            Limits = LimitsOf(issuer.Definition, rules, claims.Text("sub")!),
+            RuleNotes = new([.. notes], whyNoRights),
+            Quotas = QuotasOf(granted),
         };
-        return whyNoRights is null ? Combine(baseCaller, readable, writable) : Limited(baseCaller, Right.None, []);
+        if (whyNoRights is not null)
+        {
+            return Limited(baseCaller, Right.None, []);
+        }
 
-        // A rule with the role write also allows reading. A rule that is covered by one for all rows adds nothing.
-        // One scope more than the maximum is enough to detect that there are too many.
+        var caller = Combine(baseCaller, readable, writable);
+        return granted.Exists(static one => one.Rule.AllowsLeases) ? WithLeases(caller) : caller;
+
         ImmutableArray<Scope> ScopesOf(Right right) =>
             [
-                .. rules
-                    .Where(rule => rule.Right >= right && rule.Right > onAllRows)
-                    .SelectMany(static rule => rule.On)
-                    .SelectMany(template => template.Expand(claims, MaxScopes + 1, ignored))
-                    .DistinctBy(static scope => scope.ToString())
-                    .Take(MaxScopes + 1),
+                .. granted
+                    .Where(one => one.Rule.Right >= right)
+                    .Select(static one => one.Scope)
+                    .DistinctBy(static scope => scope.ToString()),
             ];
     }
 
+    /// <summary>
+    /// The scopes of some rules, in the rules' order. If they are too many, the largest rules give nothing. So whoever
+    /// can add a user to groups can't take the user's own rows away.
+    /// </summary>
+    private static List<(IssuerRule Rule, Scope Scope)> Expand(
+        IEnumerable<IssuerRule> rules,
+        JsonElement claims,
+        HashSet<string> ignored,
+        out List<string> tooLarge
+    )
+    {
+        // One scope more than the maximum is enough to detect that there are too many.
+        var expanded = rules
+            .Select(rule =>
+                (
+                    Rule: rule,
+                    Scopes: rule.On.SelectMany(one => one.Expand(claims, MaxScopes + 1, ignored, rule.Encodes))
+                        .DistinctBy(static scope => scope.ToString())
+                        .Take(MaxScopes + 1)
+                        .ToList()
+                )
+            )
+            .ToList();
+        tooLarge = [];
+        HashSet<string> taken = [];
+        foreach (var (rule, scopes) in expanded.OrderBy(static one => one.Scopes.Count))
+        {
+            var added = scopes.Select(static scope => scope.ToString()).Where(text => !taken.Contains(text)).ToList();
+            if (taken.Count + added.Count <= MaxScopes)
+            {
+                taken.UnionWith(added);
+                continue;
+            }
+
+            tooLarge.Add($"{rule.On[0].Text}: with its rule, the claims give more than {MaxScopes} scopes");
+            scopes.Clear();
+        }
+
+        return [.. expanded.SelectMany(static one => one.Scopes.Select(scope => (one.Rule, scope)))];
+    }
+
+    private static CallerLimits LimitsOf(IssuerDefinition issuer, List<IssuerRule> rules, string subject) =>
+        issuer
+            .SubjectLimits.GetValueOrDefault(subject, CallerLimits.None)
+            .Or(rules.Aggregate(CallerLimits.None, static (highest, rule) => highest.Max(rule.Limits)))
+            .Or(issuer.Limits);
+
+    /// <summary>Lists the writable scopes without a limit too, because rules add up.</summary>
+    private static ImmutableArray<ScopeQuota> QuotasOf(List<(IssuerRule Rule, Scope Scope)> granted) =>
+        granted.Exists(static one => one.Rule.MaxBytes is not null)
+            ?
+            [
+                .. granted
+                    .Where(static one => one.Rule.Right == Right.Write)
+                    .Select(static one => new ScopeQuota(one.Scope, one.Rule.MaxBytes))
+                    .OrderByDescending(static quota => quota.MaxBytes ?? long.MaxValue),
+            ]
+            : [];
+
+    private static Caller WithLeases(Caller caller) =>
+        caller with
+        {
+            Without = caller.Without & ~Capability.Leases,
+            Reader = caller.Reader is { } reader ? WithLeases(reader) : null,
+        };
+
     /// <summary>Why the JWT gives no rights; null if it gives some.</summary>
-    private static string? WhyNoRights(int matchingRules, int scopes, Right onAllRows, HashSet<string> ignored)
+    private static string? WhyNoRights(int matchingRules, int scopes, Right onAllRows, string[] notes)
     {
         if (matchingRules == 0)
         {
             return "no rule of its issuer fits its claims";
         }
 
-        if (scopes > MaxScopes)
-        {
-            return $"its claims give more than {MaxScopes} scopes";
-        }
-
-        // Rules with scopes have matched, so each claim's value was unusable, and has left a note.
-        return scopes == 0 && onAllRows == Right.None ? $"its claims give no scope: {ignored.First()}" : null;
+        // Rules with scopes have matched, so each of them has left a note.
+        return scopes == 0 && onAllRows == Right.None ? $"its claims give no scope: {notes[0]}" : null;
     }
 
     /// <summary>

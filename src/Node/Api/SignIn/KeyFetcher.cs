@@ -10,7 +10,14 @@ using RaftCluster.Node.Platform.Outbound;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The result of a fetch: either the keys, or why there are none.</summary>
-internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure);
+internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure)
+{
+    /// <summary>Whether the provider's JWKS lists nothing at all.</summary>
+    public bool IsEmpty { get; init; }
+
+    /// <summary>A provider that has started without its keys is down in effect, so the known keys stay.</summary>
+    public FetchedKeys FailedIfEmpty() => IsEmpty ? new(Keys: null, "the provider lists no key") : this;
+}
 
 /// <summary>
 /// Fetches the public keys of an issuer. It connects only where the allow list permits, follows no redirect, uses no
@@ -64,9 +71,10 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         try
         {
             var url = issuer.KeysUrl ?? await DiscoverAsync(http, issuer.Iss, limit.Token);
-            return KeySet.Parse(await GetAsync(http, url, limit.Token), out var keys) is { } fault
+            var jwks = await GetAsync(http, url, limit.Token);
+            return KeySet.Parse(jwks, out var keys) is { } fault
                 ? new(Keys: null, $"{Jwt.Quote(url)} {fault.Detail}")
-                : new(keys, Failure: null);
+                : new(keys, Failure: null) { IsEmpty = jwks.GetProperty("keys").GetArrayLength() == 0 };
         }
         catch (FetchException failed)
         {
@@ -74,10 +82,27 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         }
     }
 
-    /// <summary>Finds the URL of the keys by OpenID Connect discovery.</summary>
+    /// <summary>Finds the URL of the keys by OpenID Connect discovery, or else by that of RFC 8414.</summary>
     private static async Task<string> DiscoverAsync(HttpMessageInvoker http, string iss, CancellationToken limit)
     {
-        var found = await GetAsync(http, $"{iss.TrimEnd('/')}/.well-known/openid-configuration", limit);
+        JsonElement found;
+        try
+        {
+            found = await GetAsync(http, $"{iss.TrimEnd('/')}/.well-known/openid-configuration", limit);
+        }
+        catch (FetchException usual) when (UrlOf(iss) is { } url)
+        {
+            var path = $"/.well-known/oauth-authorization-server{url.AbsolutePath.TrimEnd('/')}";
+            try
+            {
+                found = await GetAsync(http, url.GetLeftPart(UriPartial.Authority) + path, limit);
+            }
+            catch (FetchException)
+            {
+                throw new FetchException(usual.Message);
+            }
+        }
+
         return found.Text("issuer") == iss
             ? found.Text("jwks_uri") ?? throw new FetchException("the provider's discovery has no jwks_uri")
             : throw new FetchException($"the provider calls itself {Jwt.Quote(found.Text("issuer"))}, not '{iss}'");

@@ -41,7 +41,12 @@ internal sealed class KeyRefreshLoop : IAsyncDisposable
             foreach (var issuer in node.IssuerKeys.Issuers.Current.All.Where(static one => one.Definition.Keys is null))
             {
                 // The result is ignored, because a failure is recorded in the issuer's row, where an operator sees it.
-                _ = await node.IssuerKeys.RefreshAsync(issuer.Name, KeyFetcher.Timeout, cancellation);
+                _ = await node.IssuerKeys.RefreshAsync(
+                    issuer.Name,
+                    KeyFetcher.Timeout,
+                    acceptsEmpty: false,
+                    cancellation
+                );
             }
         } while (await timer.WaitForNextTickAsync(cancellation));
     }

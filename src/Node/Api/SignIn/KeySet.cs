@@ -31,10 +31,14 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
     private static readonly string[] _publicMembers = ["kty", "kid", "alg", "n", "e", "crv", "x", "y"];
 
     /// <summary>The algorithms that a JWT may be signed with.</summary>
-    public static ImmutableArray<string> Algorithms { get; } = ["RS256", "PS256", "ES256", "ES384"];
+    public static ImmutableArray<string> Algorithms { get; } =
+    ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"];
 
     /// <summary>The set of an issuer whose keys were never fetched.</summary>
     public static KeySet Empty { get; } = new([], null);
+
+    /// <summary>The <c>kid</c> of each key that has one.</summary>
+    public IEnumerable<string> Ids => Keys.Select(static key => key.Id).OfType<string>();
 
     /// <summary>Parses a JWKS.</summary>
     /// <returns>The error that rejects the set as a whole; otherwise null, even if keys were skipped.</returns>
@@ -56,7 +60,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
             }
 
             // Providers list their keys for encryption too, which is no error.
-            if (jwk.Text("use") is not (null or "sig"))
+            if (jwk.Text("use") == "enc")
             {
                 continue;
             }
@@ -105,11 +109,23 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
     /// <returns>Why the key can't be used; null if it was added.</returns>
     private static string? TryAdd(JsonElement jwk, List<SigningKey> keys)
     {
+        // SPIFFE marks its keys for JWTs as jwt-svid.
+        if (jwk.Text("use") is not (null or "sig" or "jwt-svid"))
+        {
+            return $"its use is {Jwt.Quote(jwk.Text("use"))}, not sig";
+        }
+
+        if (jwk.Member("key_ops") is not null && !ClaimPointer.Of("key_ops").HasAny(jwk, ["verify", "sign"]))
+        {
+            return "its key_ops do not have verify";
+        }
+
         ImmutableArray<string> algorithms = (jwk.Text("kty"), jwk.Text("crv")) switch
         {
-            ("RSA", _) => ["RS256", "PS256"],
+            ("RSA", _) => ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"],
             ("EC", "P-256") => ["ES256"],
             ("EC", "P-384") => ["ES384"],
+            ("EC", "P-521") => ["ES512"],
             _ => [],
         };
         // A key that names an algorithm may be used only with that one.
@@ -149,7 +165,12 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
             return new RsaSecurityKey(RSA.Create(new RSAParameters { Modulus = Bytes("n"), Exponent = Bytes("e") }));
         }
 
-        var curve = jwk.Text("crv") == "P-256" ? ECCurve.NamedCurves.nistP256 : ECCurve.NamedCurves.nistP384;
+        var curve = jwk.Text("crv") switch
+        {
+            "P-256" => ECCurve.NamedCurves.nistP256,
+            "P-384" => ECCurve.NamedCurves.nistP384,
+            _ => ECCurve.NamedCurves.nistP521,
+        };
         var point = new ECPoint { X = Bytes("x"), Y = Bytes("y") };
         return new ECDsaSecurityKey(ECDsa.Create(new ECParameters { Curve = curve, Q = point }));
 

@@ -70,12 +70,13 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
     /// <param name="claims">The JWT's claims.</param>
     /// <param name="max">How many combinations are built at most.</param>
     /// <param name="ignored">Gets a note for each value that gives no scope.</param>
-    public List<Scope> Expand(JsonElement claims, int max, ICollection<string> ignored)
+    /// <param name="encodes">Whether integers count, and separators in a value are percent-encoded.</param>
+    public List<Scope> Expand(JsonElement claims, int max, ICollection<string> ignored, bool encodes = false)
     {
         List<string> texts = [Literals[0]];
         foreach (var (claim, literal) in Claims.Zip(Literals.Skip(1)))
         {
-            var values = UsableValues(claim, claims, ignored);
+            var values = UsableValues(claim, claims, ignored, encodes);
             texts = [.. texts.SelectMany(head => values.Select(value => head + value + literal)).Take(max)];
         }
 
@@ -95,7 +96,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         return scopes;
     }
 
-    private List<string> UsableValues(ClaimPointer claim, JsonElement claims, ICollection<string> ignored)
+    private List<string> UsableValues(ClaimPointer claim, JsonElement claims, ICollection<string> ignored, bool encodes)
     {
         var values = claim.ValuesIn(claims).ToList();
         if (values.Count == 0)
@@ -106,27 +107,42 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         List<string> usable = [];
         foreach (var value in values)
         {
-            if (ErrorOf(value) is { } error)
+            var text = TextOf(value, encodes);
+            if (ErrorOf(text, encodes) is { } error)
             {
                 var quoted = value.GetRawText().EnumerateRunes().Take(MaxQuotedLength);
                 ignored.Add($"{Text}: the value {string.Concat(quoted)} of {claim.Text} {error}");
             }
             else
             {
-                usable.Add(value.GetString()!);
+                usable.Add(text!);
             }
         }
 
         return [.. usable.Distinct()];
     }
 
-    private static string? ErrorOf(JsonElement value) =>
-        (value.ValueKind == JsonValueKind.String ? value.GetString() : null) switch
+    private static string? TextOf(JsonElement value, bool encodes) =>
+        value.ValueKind switch
         {
-            null => "is not a string",
+            // The percent sign is encoded too, or "a/b" and "a%2Fb" would share their rows.
+            JsonValueKind.String when encodes => value
+                .GetString()!
+                .Replace("%", "%25", StringComparison.Ordinal)
+                .Replace("/", "%2F", StringComparison.Ordinal)
+                .Replace("#", "%23", StringComparison.Ordinal),
+            JsonValueKind.String => value.GetString(),
+            JsonValueKind.Number when encodes && !value.GetRawText().AsSpan().ContainsAny(".eE") => value.GetRawText(),
+            _ => null,
+        };
+
+    private static string? ErrorOf(string? text, bool encodes) =>
+        text switch
+        {
+            null => encodes ? "is not a string or an integer" : "is not a string; an integer needs encode in the rule",
             "" => "is empty",
-            var text when text.Any(static c => c is '/' or '#' || char.IsControl(c)) =>
-                "has /, # or a control character",
+            _ when text.Any(char.IsControl) => "has a control character",
+            _ when text.AsSpan().ContainsAny('/', '#') => "has / or #, which needs encode in the rule",
             _ => null,
         };
 }

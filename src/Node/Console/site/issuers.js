@@ -34,7 +34,7 @@ export function mount(root) {
       {
         name: 'Issuer',
         class: 'wraps',
-        cell: issuer => [named(issuer.issuer), line(muted(`for ${visible(issuer.audience)}`))],
+        cell: issuer => [named(issuer.issuer), line(muted(`for ${audiencesOf(issuer)}`))],
       },
       { name: 'Rules', class: 'wraps', cell: rulesOf },
       { name: 'Keys', class: 'wraps', cell: keysOf },
@@ -129,6 +129,10 @@ export function mount(root) {
 
 function line(...content) {
   return h('div', {}, ...content);
+}
+
+function audiencesOf({ audience, otherAudiences }) {
+  return visible([audience, ...(otherAudiences ?? [])].join(', '));
 }
 
 function rulesOf({ rules = [], deny = [], limits = {} }) {

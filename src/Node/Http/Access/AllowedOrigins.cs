@@ -79,12 +79,18 @@ internal sealed class AllowedOrigins
         if (HasAdmitted(http.Request))
         {
             headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
-            // A page can read only the response headers that are listed here.
+            // A page can't use the mode no-store of fetch without a preflight for each request, so it asks here.
+            if (http.Request.Headers.CacheControl.ToString().Contains("no-store", StringComparison.Ordinal))
+            {
+                headers.CacheControl = "no-store";
+            }
+
+            // A page can read only the response headers that are listed here. The server adds Date later.
             headers.AccessControlExposeHeaders = string.Join(
                 ", ",
-                headers.Keys.Where(static name =>
-                    !name.StartsWith("Access-Control-", StringComparison.OrdinalIgnoreCase)
-                )
+                headers
+                    .Keys.Where(static name => !name.StartsWith("Access-Control-", StringComparison.OrdinalIgnoreCase))
+                    .Append("Date")
             );
         }
 

@@ -73,7 +73,11 @@ internal static class FeedSpec
     private static readonly Schema _notice = Named(
         "FeedNotice",
         OneOf(
-                ObjectOf(Required("event", Exactly("progress")), Required("revision", Long)),
+                ObjectOf(
+                    Required("event", Exactly("progress")),
+                    Required("revision", Long),
+                    Optional("noLeader", Bool, "The node knows no leader, so other nodes may have newer changes.")
+                ),
                 ObjectOf(Required("event", Exactly("session")), Required("revision", Long), Required("session", Text)),
                 ObjectOf(
                     Required("event", Exactly("closed")),

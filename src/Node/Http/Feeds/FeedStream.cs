@@ -156,7 +156,11 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     {
         var sent = feed.Next - 1;
         var applied = _hub.Store.Applied.Revision;
-        writer.Progress(Math.Min(sent, applied), resumable: sent <= applied);
+        writer.Progress(
+            Math.Min(sent, applied),
+            resumable: sent <= applied,
+            call.Api.Consensus.Leadership.Leader is null
+        );
     }
 
     /// <summary>

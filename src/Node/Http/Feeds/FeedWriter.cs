@@ -153,11 +153,13 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     /// <summary>Writes a notice with the revision that the feed has reached.</summary>
     /// <param name="revision">The revision.</param>
     /// <param name="resumable">Whether a reconnecting reader may continue after it.</param>
-    public void Progress(long revision, bool resumable) =>
+    /// <param name="hasNoLeader">Whether this node may be cut off, which a reader could not tell from idleness.</param>
+    public void Progress(long revision, bool resumable, bool hasNoLeader) =>
         WriteNotice(
             "progress",
             resumable ? revision : null,
             string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}")
+                + (hasNoLeader ? ",\"noLeader\":true" : "")
         );
 
     /// <summary>Writes the notice that the feed ends, and where a new one should continue.</summary>

@@ -21,14 +21,19 @@ internal static class IssuerSpec
                 Required("role", Words(IssuerRule.Roles)),
                 Optional(
                     "on",
-                    ArrayOf(Text).Between(1, JwtRights.MaxScopes),
+                    ArrayOf(Text).Between(1, IssuerRule.MaxTemplates),
                     "The rows that the role is limited to, with placeholders for claims, as notes/{sub}/."
                 ),
                 Optional(
                     "when",
                     MapOf(AnyOf(Text, Number, Bool)),
-                    "Claims, as JSON Pointers, each with a value that it must be or contain."
-                )
+                    "Claims, as JSON Pointers, each with a value that it must be or contain. "
+                        + "The suffix ~word, as in scope~word, tests one word of a string."
+                ),
+                Optional("encode", Bool, "Placeholders take integers, and percent-encode /, # and % in a value."),
+                Optional("leases", Bool, "A rule with on also allows leases, and so the renewal of locks."),
+                Optional("limits", LimitSpec.Limits),
+                Optional("maxBytes", Long, "The bytes of keys and values that each of the rule's scopes may hold.")
             )
             .Closed()
     );
@@ -38,12 +43,20 @@ internal static class IssuerSpec
     [
         Required("issuer", Text, "What iss must equal."),
         Required("audience", Text, "What aud must be or contain."),
+        Optional(
+            "otherAudiences",
+            ArrayOf(Text).AtMost(IssuerDefinition.MaxOtherAudiences),
+            "The audiences that are accepted too."
+        ),
+        Optional("audienceClaim", Text, "The claim that has the audience, as client_id or azp. Absent for aud."),
+        Optional("tokenType", Text, "What the header typ must be, as at+jwt. Absent for any access or ID token."),
         Optional("keys", AnyObject, "A JWKS of public keys. The nodes then fetch nothing."),
         Optional("keysUrl", Url, "Where the keys are fetched. Absent for OIDC discovery."),
         Optional("ca", Text, "The authority of the provider's certificate, as PEM. Absent for those of the system."),
         Optional("rules", ArrayOf(_rule).AtMost(IssuerDefinition.MaxRules), "All rules that match a JWT add up."),
         Optional("deny", ArrayOf(Text).AtMost(IssuerDefinition.MaxDenied), "The subjects that are shut out."),
         Optional("limits", LimitSpec.Limits),
+        Optional("subjectLimits", MapOf(LimitSpec.Limits), "The limits of single subjects, which replace all others."),
     ];
 
     private static readonly Schema _definition = Named("IssuerDefinition", ObjectOf(_specified));

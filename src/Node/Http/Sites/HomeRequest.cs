@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Sites;
 
@@ -92,6 +93,11 @@ internal static class HomeRequest
 
     private static ValueTask SendTransactionAsync(Call call, HomeRoute route, TransactionInput input, byte[] body)
     {
+        if (CheckQuota(call, route, GrowthOf(input)) is { } overQuota)
+        {
+            return call.RejectAsync(overQuota);
+        }
+
         var channel = new HomeChannel(
             call,
             row: null,
@@ -103,6 +109,11 @@ internal static class HomeRequest
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
+        if (CheckQuota(call, route, items.SelectMany(static item => GrowthOf(item.Input))) is { } overQuota)
+        {
+            return call.RejectAsync(overQuota);
+        }
+
         // The keys are null if no item has an idempotency key. A limited caller is one that may use only some rows.
         var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
@@ -115,16 +126,15 @@ internal static class HomeRequest
     private static async ValueTask RespondAsync(Call call, HomeRoute route, Handler serveLocally)
     {
         // The home sees only this site's token, so the caller's rights are checked here.
-        var problem = RequestAccess.CheckKeys(
-            call,
-            StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange)
-        );
+        var problem = RequestAccess.CheckKeys(call, TouchedKeys.Row(route.Table, route.Key, call.MayChange));
 
         problem ??= RejectUntranslatableLease(call, route);
         byte[] body = [];
         if (problem is null && call.IsWrite)
         {
             (problem, body) = await PeekBodyAsync(call);
+            RowGrowth growth = new(route.Table, route.Key, body.Length, Replaces: HttpMethods.IsPut(call.Method));
+            problem ??= HttpMethods.IsDelete(call.Method) ? null : CheckQuota(call, route, [growth]);
         }
 
         if (problem is not null)
@@ -188,4 +198,11 @@ internal static class HomeRequest
 
         return Encoding.UTF8.GetBytes(json.ToJsonString());
     }
+
+    /// <summary>The home does not know the caller, so its limit on stored bytes is checked by the rows here.</summary>
+    private static Problem? CheckQuota(Call call, HomeRoute route, IEnumerable<RowGrowth> growths) =>
+        route.RemoteHome is null ? null : call.Api.StoredBytes.Check(call, growths);
+
+    private static IEnumerable<RowGrowth> GrowthOf(TransactionInput input) =>
+        RowGrowth.Of(input.Then.Concat(input.Else).Select(static operation => operation.Parsed));
 }

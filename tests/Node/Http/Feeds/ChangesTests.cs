@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.Node.Http.Feeds;
@@ -55,6 +56,21 @@ public sealed class ChangesTests
         );
         var progress = await feed.ProgressAsync(2);
         Assert.Equal(("progress", 2, 2), (progress.Name, progress.Id, progress.Revision));
+    }
+
+    [Fact]
+    public async Task Progress_tells_that_the_node_has_lost_its_leader()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var feed = await FeedReader.OpenAsync(node.Http, "");
+        Assert.False((await feed.ProgressAsync(0)).Data.TryGetProperty("noLeader", out _));
+
+        node.Consensus.LoseLeader();
+
+        await Eventually.HoldsAsync(
+            "a notice says so",
+            async () => (await feed.ProgressAsync(0)).Data.TryGetProperty("noLeader", out _)
+        );
     }
 
     [Fact]

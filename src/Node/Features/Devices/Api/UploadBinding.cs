@@ -18,7 +18,12 @@ namespace RaftCluster.Node.Features.Devices;
 /// base, as the device saw it, and a value, as the device left it. The state machine merges the difference. It can't
 /// parse table definitions, so the entry also carries the columns of each table, and generated values such as UUIDs.
 /// </remarks>
-internal sealed class UploadBinding(RequestContext request, UploadInput input, IRowReader rows)
+internal sealed class UploadBinding(
+    RequestContext request,
+    UploadInput input,
+    IRowReader rows,
+    StoredBytes.Reservation space
+)
 {
     /// <summary>
     /// The maximum number of bytes that definitions and generated values may add to an upload's entry.
@@ -203,7 +208,26 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             }
         }
 
-        return null;
+        return StoredBytes.AppliesTo(request) ? Reserve(bound) : null;
+    }
+
+    // Only this write is rejected, so that the device's deletes still arrive and free space.
+    private (RejectionKind, string)? Reserve(List<UploadRow> bound)
+    {
+        // A merge may keep all that the row has, so a value counts in full.
+        var growths = bound
+            .Where(static row => !row.Value.IsEmpty)
+            .Select(row => new RowGrowth(_tables.GetAt(row.Table).Key, row.Key, row.Value.Length, Replaces: false));
+        var reserved = request.Node.StoredBytes.Reserve(request, growths);
+        space.Add(reserved.Dispose);
+        if (reserved.Rejection is not { } full)
+        {
+            return null;
+        }
+
+        // The rejection names the write's first row.
+        bound.Clear();
+        return (RejectionKind.TooLarge, full.Detail);
     }
 
     // Checks a row against its table, and adds the table's columns to the upload if they are not there yet.

@@ -6,6 +6,9 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary>Merges the writes that a device made offline into the rows, in one revision.</summary>
 internal sealed class UploadWrite(UploadInput input) : Write
 {
+    // What the last preparation has reserved under the caller's limit on stored bytes.
+    private StoredBytes.Reservation? _space;
+
     /// <summary>The error code that the response has for a rejected write of an upload.</summary>
     public static ProblemCode CodeOf(RejectionKind kind) =>
         kind switch
@@ -25,13 +28,26 @@ internal sealed class UploadWrite(UploadInput input) : Write
     /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
+    /// <inheritdoc/>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
+    {
+        using var space = new StoredBytes.Reservation();
+        _space = space;
+        return await base.DecideAsync(request, key, deadline);
+    }
+
     /// <summary>
     /// Checks the writes against the tables and the caller's rights, and builds the upload's one transaction.
     /// </summary>
     public override Plan Prepare(RequestContext request)
     {
+        _space!.Release();
         using var rows = request.ReadRows();
-        return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows).Bind()));
+        return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows, _space).Bind()));
     }
 
     /// <summary>Builds the response from the outcome of the applied transaction.</summary>

@@ -82,7 +82,7 @@ internal static class DocumentRequests
 
         // A caller that may not write becomes a read-only editor. The callback repeats the check later, and returns why
         // the connection must be closed, or null.
-        var mayWrite = CheckAccess(Right.Write) is null;
+        var mayWrite = CheckAccess(Right.Write) is null && CheckQuota(request, name, bytes: 0) is null;
         editor = new Editor(
             mayWrite,
             () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null,
@@ -105,6 +105,14 @@ internal static class DocumentRequests
                 : caller.Require(right) ?? caller.Require(name.Table, KeyRange.Prefix(name.Prefix()));
         }
     }
+
+    /// <summary>
+    /// Checks an edit against the caller's limit on stored bytes. An editor whose scope is full can only read.
+    /// </summary>
+    public static Problem? CheckQuota(RequestContext request, DocumentName name, long bytes) =>
+        StoredBytes.AppliesTo(request)
+            ? request.Node.StoredBytes.Check(request, [new(name.Table, name.Prefix(), bytes, Replaces: false)])
+            : null;
 
     /// <summary>
     /// Finds the leader, which hosts the room. If that is this node, waits until it has applied everything that was

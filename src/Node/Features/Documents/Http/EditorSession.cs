@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>
 /// Carries messages between an editor's WebSocket and its room (the open Yjs document), on the leader.
 /// </summary>
-internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom room, Editor editor)
+internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom room, Editor editor, DocumentName name)
 {
     /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
     private const int ChunkSize = 32 << 10;
@@ -55,6 +55,11 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     {
                         // The room checks tokens only periodically, and a revoked token must not write.
                         editor.CheckToken();
+                        if (editor.MayWrite && DocumentRequests.CheckQuota(call, name, reader.Length) is { } full)
+                        {
+                            editor.Close(new(CloseReason.Later, full.Detail));
+                            break;
+                        }
                     }
 
                     room.Receive(editor, message);

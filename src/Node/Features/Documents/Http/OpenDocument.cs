@@ -83,7 +83,7 @@ internal static class OpenDocument
     {
         using var socket = await EditorSocket.AcceptAsync(call);
         var room = await call.Api.Get<Rooms>().JoinAsync(name, editor, term);
-        await new EditorSession(call, socket, room, editor).RunAsync();
+        await new EditorSession(call, socket, room, editor, name).RunAsync();
     }
 
     private static async ValueTask ProxyToLeaderAsync(Call call, Credentials credentials, Member leader)

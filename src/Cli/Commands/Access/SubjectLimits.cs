@@ -1,0 +1,66 @@
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Changes the limits of a signed-in user, whom <c>token usage</c> lists as <c>ISSUER:SUBJECT</c>.</summary>
+internal static class SubjectLimits
+{
+    /// <returns>The exit code; null if the name is not that of a user.</returns>
+    internal static async Task<int?> TrySetAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string name,
+        TokenChange change
+    )
+    {
+        var cancellation = context.Cancellation;
+        if (
+            name.Split(':', 2) is not [var issuerName, [_, ..] subject]
+            || (await client.Issuers.ListAsync(cancellation)).FirstOrDefault(one => one.Name == issuerName)
+                is not { } issuer
+            || (await client.Tokens.ListAsync(cancellation)).Any(token => token.Name == name)
+        )
+        {
+            return null;
+        }
+
+        if (change.Without is not null)
+        {
+            return context.Fail(
+                ExitCodes.NotFound,
+                "not-found",
+                $"there is no token '{name}': a user takes only --limit"
+            );
+        }
+
+        var all = issuer.SubjectLimits?.ToDictionary() ?? [];
+        var limits = (all.GetValueOrDefault(subject)?.AsEnumerable() ?? [])
+            .Where(limit => !change.Limits!.ContainsKey(limit.Key))
+            .Concat(change.Limits!)
+            .Where(static limit => limit.Value is not null)
+            .ToDictionary();
+        all[subject] = limits;
+        if (limits.Count == 0)
+        {
+            all.Remove(subject);
+        }
+
+        var changed = await client.Issuers.UpdateAsync(
+            issuer with
+            {
+                SubjectLimits = all.Count > 0 ? all : null,
+            },
+            cancellation
+        );
+        var pairs = limits.Select(static limit =>
+            string.Create(CultureInfo.InvariantCulture, $"{limit.Key}={limit.Value}")
+        );
+        var text = limits.Count > 0 ? $"limits: {string.Join(' ', pairs)}" : "the limits of its issuer";
+        await context.Terminal.Out.WriteLineAsync(
+            context.Json ? JsonSerializer.Serialize(changed, CliJson.Readable.IssuerInfo) : text
+        );
+        return ExitCodes.Ok;
+    }
+}

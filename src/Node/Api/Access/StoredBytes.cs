@@ -1,0 +1,169 @@
+using System.Collections.Concurrent;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>A scope that a caller may write.</summary>
+/// <param name="Scope">The rows.</param>
+/// <param name="MaxBytes">The bytes of keys and values that it may hold; null for no limit.</param>
+internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
+
+/// <summary>
+/// Rejects the writes of a signed-in user that would take a scope beyond the <c>maxBytes</c> of its rule. The leader
+/// checks before it proposes, so no entry depends on an issuer. Thread-safe.
+/// </summary>
+/// <remarks>
+/// A scope is counted once, and each admitted write is then added by the most that it can store. The scope is counted
+/// again when that estimate would reject a write, or is too old to include the writes of callers without a limit.
+/// </remarks>
+internal sealed class StoredBytes
+{
+    private const int MaxScopes = 20_000;
+
+    private static readonly TimeSpan _recountInterval = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<(string Table, string Prefix), Usage> _usages = new();
+
+    /// <summary>Whether a request's caller has a limit. Only the leader may then propose its transactions.</summary>
+    public static bool AppliesTo(RequestContext request) => request.Caller is { Quotas.IsEmpty: false };
+
+    /// <summary>Rejects a write to a table without a leader under a limit, because no node knows its size.</summary>
+    public static Problem? RejectLeaderless(RequestContext request, string table, ReadOnlyMemory<byte> key) =>
+        QuotaOf(request, table, key) is { } quota
+            ? new(ProblemCode.Forbidden, $"the rule for {quota.Scope} has maxBytes, which needs a table with a leader")
+            : null;
+
+    /// <summary>Reserves space for a transaction until it is applied.</summary>
+    /// <returns>Null if the caller has no limit.</returns>
+    public Reservation? Reserve(RequestContext request, ReadOnlySpan<byte> transaction) =>
+        AppliesTo(request) ? Reserve(request, RowGrowth.Of(transaction)) : null;
+
+    /// <summary>Reserves space for rows. If they do not fit, the result has a rejection, and holds nothing.</summary>
+    public Reservation Reserve(RequestContext request, IEnumerable<RowGrowth> growths)
+    {
+        var reservation = new Reservation();
+        if (!AppliesTo(request))
+        {
+            return reservation;
+        }
+
+        using var rows = request.ReadRows();
+        foreach (var ofScope in growths.GroupBy(growth => QuotaOf(request, growth.Table, growth.Key)))
+        {
+            if (ofScope.Key is not { } quota || ofScope.Sum(growth => growth.Over(rows)) is not (> 0 and var bytes))
+            {
+                continue;
+            }
+
+            var usage = UsageOf(quota.Scope);
+            if (usage.TryAdd(request.Node, quota, bytes) is { } rejection)
+            {
+                reservation.Dispose();
+                return new Reservation { Rejection = rejection };
+            }
+
+            reservation.Add(() => usage.Settle(bytes));
+        }
+
+        return reservation;
+    }
+
+    /// <summary>Checks rows that are written later or elsewhere, and so can hold no reservation.</summary>
+    /// <returns>Why they do not fit; null if they do.</returns>
+    public Problem? Check(RequestContext request, IEnumerable<RowGrowth> growths)
+    {
+        using var reservation = Reserve(request, growths);
+        return reservation.Rejection;
+    }
+
+    /// <summary>Rules add up, so the highest limit among a row's scopes counts. Null if one has no limit.</summary>
+    private static ScopeQuota? QuotaOf(RequestContext request, string table, ReadOnlyMemory<byte> key) =>
+        request.Caller?.Quotas.FirstOrDefault(one => one.Scope.Covers(table, key.Span)) is { MaxBytes: not null } quota
+            ? quota
+            : null;
+
+    private Usage UsageOf(Scope scope)
+    {
+        if (_usages.TryGetValue((scope.Table, scope.Prefix), out var usage))
+        {
+            return usage;
+        }
+
+        if (_usages.Count >= MaxScopes)
+        {
+            // A scope that is still in use is counted once more.
+            _usages.Clear();
+        }
+
+        return _usages.GetOrAdd((scope.Table, scope.Prefix), static _ => new Usage());
+    }
+
+    /// <summary>Space for writes that are not applied yet.</summary>
+    internal sealed class Reservation : IDisposable
+    {
+        private Action? _settle;
+
+        /// <summary>Why the writes do not fit; null if they do.</summary>
+        public Problem? Rejection { get; init; }
+
+        public void Add(Action settle) => _settle += settle;
+
+        /// <summary>Gives back what was added so far.</summary>
+        public void Release() => Interlocked.Exchange(ref _settle, null)?.Invoke();
+
+        public void Dispose() => Release();
+    }
+
+    private sealed class Usage
+    {
+        private readonly Lock _gate = new();
+        private KnownSize _counted;
+        private long _countedAt;
+
+        // Another leader's writes are in no estimate here.
+        private long _countedInTerm = -1;
+
+        // The bytes of writes that have ended since the count, and of those in progress.
+        private long _settled;
+        private long _pending;
+
+        private long Estimate => _counted.Size.Bytes + _settled + _pending;
+
+        public Problem? TryAdd(NodeServices node, ScopeQuota quota, long bytes)
+        {
+            lock (_gate)
+            {
+                var term = node.Consensus.LedTerm;
+                var isOutdated = term != _countedInTerm || node.Time.GetElapsedTime(_countedAt) > _recountInterval;
+                if (isOutdated || Estimate + bytes > quota.MaxBytes)
+                {
+                    using var rows = node.Store.Read();
+                    var size = rows.SizeOf(quota.Scope.Table, quota.Scope.Keys, known: _counted);
+                    _counted = new(rows.Position.Revision, size);
+                    (_countedAt, _countedInTerm, _settled) = (node.Time.GetTimestamp(), term, 0);
+                }
+
+                if (Estimate + bytes > quota.MaxBytes)
+                {
+                    return new Problem(
+                        ProblemCode.QuotaExceeded,
+                        $"{quota.Scope} may hold {quota.MaxBytes} bytes of keys and values (maxBytes of its rule), "
+                            + $"and holds {Estimate}: this could add {bytes}; nothing was done"
+                    );
+                }
+
+                _pending += bytes;
+                return null;
+            }
+        }
+
+        public void Settle(long bytes)
+        {
+            lock (_gate)
+            {
+                _pending -= bytes;
+                _settled += bytes;
+            }
+        }
+    }
+}
