@@ -17,8 +17,8 @@ const colors = ['#0969da', '#8250df', '#bf3989', '#1a7f37', '#9a6700']
 const show = text => { document.querySelector('#state').textContent = text }
 
 const config = await (await fetch('/config.json')).json()
-const { user, token } = await signIn(config)
-const client = new RaftCluster({ nodes: config.nodes, token })
+const { user, currentToken } = await signIn(config)
+const client = new RaftCluster({ nodes: config.nodes, currentToken })
 
 // The rules in setup.json give each user the first of these, and each member of the group "writers" the second.
 const name = location.search === '?private' ? `users/${user}/notes` : 'teams/writers/plan'
@@ -69,6 +69,7 @@ async function renew () {
   renewedAt = Date.now()
   try {
     jwt = await client.token(jwt)
+    if (!jwt) return show('Signed out: edits are kept in this browser. Reload to sign in')
     provider.protocols = ['raftcluster', `bearer.${jwt}`]
     provider.connect()
   } catch {

@@ -1,51 +1,28 @@
 // Signs a page in by OpenID Connect's code flow with PKCE. Your app's own library for that does as well.
-import * as oauth from 'oauth4webapi'
+import { UserManager } from 'oidc-client-ts'
 
-/** Returns the user, and the callback that renews the user's JWT. Without a sign-in it leaves for the provider. */
+/** Returns the user, the callback for the client, and a sign-out. Without a sign-in it leaves for the provider. */
 export async function signIn ({ issuer, clientId }) {
-  const options = { [oauth.allowInsecureRequests]: new URL(issuer).hostname === '127.0.0.1' }
-  const discovered = await oauth.discoveryRequest(new URL(issuer), options)
-  const server = await oauth.processDiscoveryResponse(new URL(issuer), discovered)
-  const client = { client_id: clientId }
-  const redirectUri = `${location.origin}/`
-
-  async function leave () {
-    const [verifier, state] = [oauth.generateRandomCodeVerifier(), oauth.generateRandomState()]
-    sessionStorage.clear()
-    sessionStorage.flow = JSON.stringify({ verifier, state, page: location.href })
-    location.assign(`${server.authorization_endpoint}?${new URLSearchParams({
-      ...client,
-      redirect_uri: redirectUri,
-      response_type: 'code',
-      scope: 'openid rows',
-      prompt: 'login',
-      state,
-      code_challenge: await oauth.calculatePKCECodeChallenge(verifier),
-      code_challenge_method: 'S256'
-    })}`)
-    return new Promise(() => {})
+  const auth = new UserManager({
+    authority: issuer,
+    client_id: clientId,
+    redirect_uri: `${location.origin}/`,
+    scope: 'openid rows',
+    prompt: 'login',
+    automaticSilentRenew: false
+  })
+  if (new URLSearchParams(location.search).has('code')) {
+    history.replaceState(null, '', (await auth.signinRedirectCallback()).state)
   }
+  const signedIn = await auth.getUser() ?? await auth.signinRedirect({ state: location.href })
 
-  if (sessionStorage.flow && new URLSearchParams(location.search).has('code')) {
-    const { verifier, state, page } = JSON.parse(sessionStorage.flow)
-    const grant = oauth.validateAuthResponse(server, client, new URL(location.href), state)
-    history.replaceState(null, '', page)
-    const response = await oauth.authorizationCodeGrantRequest(
-      server, client, oauth.None(), grant, redirectUri, verifier, options)
-    const tokens = await oauth.processAuthorizationCodeResponse(server, client, response)
-    sessionStorage.removeItem('flow')
-    sessionStorage.user = oauth.getValidatedIdTokenClaims(tokens).sub
-    sessionStorage.refreshToken = tokens.refresh_token
+  /** The library caches the JWT. The client says when that has expired, or a node has rejected it. */
+  async function currentToken ({ rejected }) {
+    const user = await auth.getUser()
+    if (!user || user.access_token !== rejected) return user?.access_token
+    const renewed = await auth.signinSilent()
+      .catch(error => error.error === 'invalid_grant' ? auth.removeUser() : Promise.reject(error))
+    return renewed?.access_token
   }
-  if (!sessionStorage.refreshToken) await leave()
-
-  async function token () {
-    const response = await oauth.refreshTokenGrantRequest(
-      server, client, oauth.None(), sessionStorage.refreshToken, options)
-    const tokens = await oauth.processRefreshTokenResponse(server, client, response)
-      .catch(error => error.error === 'invalid_grant' ? leave() : Promise.reject(error))
-    sessionStorage.refreshToken = tokens.refresh_token ?? sessionStorage.refreshToken
-    return tokens.access_token
-  }
-  return { user: sessionStorage.user, token }
+  return { user: signedIn.profile.sub, currentToken, signOut: () => auth.removeUser() }
 }

@@ -5,8 +5,10 @@ import { getRxStorageLocalstorage } from 'rxdb/plugins/storage-localstorage'
 import { signIn } from '../local/sign-in.js'
 
 const config = await (await fetch('/config.json')).json()
-const { user, token } = await signIn(config)
-const client = new RaftCluster({ nodes: config.nodes, token })
+const { user, currentToken, signOut } = await signIn(config)
+const onStatus = status => { document.querySelector('#connection').textContent = status }
+const client = new RaftCluster({ nodes: config.nodes, currentToken, onStatus })
+document.querySelector('#sign-out').onclick = signOut
 
 const database = await createRxDatabase({ name: `todos-${user}`, storage: getRxStorageLocalstorage() })
 const properties = { id: { type: 'string', maxLength: 100 }, title: { type: 'string' }, done: { type: 'boolean' } }

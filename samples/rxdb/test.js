@@ -25,9 +25,24 @@ await testSample('rxdb', {}, async ({ cluster }, open) => {
   const leader = await cluster.leaderUrl()
   const status = () => fetch(`${leader}/v1/whoami`, { headers: { authorization } }).then(got => got.status, () => 0)
   await eventually(status, 401)
+  await eventually(() => phone.textContent('#connection'), 'offline')
   await phone.context().setOffline(false)
 
   for (const page of [laptop, phone]) await eventually(() => tasksOf(page), ['tea!', 'milk', 'rice'])
   assert.deepEqual(await tasksOf(other), ['jam'])
   console.log('ok: both devices have every change, and another user has none of them')
+
+  // The library's store gets another user without a reload, as after a sign-in in a popup.
+  await phone.getByRole('button', { name: 'Sign out' }).click()
+  await eventually(() => phone.textContent('#connection'), 'signed-out')
+  const graces = await other.evaluate('JSON.stringify(sessionStorage)')
+  authorization = undefined
+  await phone.evaluate(`Object.assign(sessionStorage, ${graces}).length`)
+  await add(phone, 'late')
+  await add(laptop, 'secret')
+  await add(other, 'rum')
+  const count = async () => (await cluster.request('GET', '/v1/tables/todos/rows')).items.length
+  await eventually(count, 6)
+  assert.deepEqual([await tasksOf(phone), authorization], [['tea!', 'milk', 'rice', 'late'], undefined])
+  console.log('ok: after a sign-out the replication neither reads nor writes, also not as the next user')
 })

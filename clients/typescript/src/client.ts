@@ -1,4 +1,6 @@
 import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
+import type { ClientStatus } from './calls/status.js'
+import { SignedOut } from './calls/tokens.js'
 import { type FeedEvent, type FeedOptions, follow } from './feed.js'
 import { acquire, type Lock, type LockOptions } from './locks.js'
 import { read, type ReadOptions, write, type WriteOptions } from './options.js'
@@ -35,9 +37,23 @@ export class RaftCluster {
     this.dispatcher.session.token = token
   }
 
+  /** Whether the client is online, and its user signed in, as far as its calls and feeds have shown. */
+  get status(): ClientStatus {
+    return this.dispatcher.status.value
+  }
+
+  /** Drops what the callback `token` has returned. Call it when the user signs out. `currentToken` needs no call. */
+  forgetToken(): void {
+    this.dispatcher.tokens.forget()
+  }
+
   /** The current token, as for a document's WebSocket. Pass a token that a node has rejected to get a new one. */
   token(rejected?: string): Promise<string | undefined> {
-    return this.dispatcher.tokens.get(rejected)
+    return this.dispatcher.tokens.get(rejected).catch((failure: unknown) => {
+      if (!(failure instanceof SignedOut)) throw failure
+      this.dispatcher.status.set('signed-out')
+      return undefined
+    })
   }
 
   /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */

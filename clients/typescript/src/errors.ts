@@ -1,7 +1,8 @@
 import type { Outcome, Problem } from './schemas.js'
 
 /** A node's problem code, or one of the client's own. */
-export type ErrorCode = Problem['code'] | 'outcome-unknown' | 'unavailable' | 'aborted' | 'no-token' | 'bad-response'
+export type ErrorCode
+  = Problem['code'] | 'outcome-unknown' | 'unavailable' | 'aborted' | 'no-token' | 'signed-out' | 'bad-response'
 
 interface Details {
   problem?: Problem

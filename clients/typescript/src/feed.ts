@@ -1,4 +1,4 @@
-import type { Call, Reply } from './calls/call.js'
+import type { Call, Owner, Reply } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { backoff, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
@@ -29,7 +29,7 @@ export interface FeedEvent<T> {
 
 type Line
   = | Schemas['ChangeEvent'] & { event?: undefined }
-    | { event: 'progress', revision: number }
+    | { event: 'progress', revision: number, noLeader?: boolean }
     | { event: 'session', revision: number, session: string }
     | { event: 'closed', reason: string, next: number }
     | Problem & { event: 'error' }
@@ -37,7 +37,9 @@ type Line
 /** A node reports its progress at least this often, in milliseconds. */
 const HEARTBEAT = 20_000
 
-export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): AsyncGenerator<FeedEvent<T>, void> {
+export async function* follow<T>(
+  dispatcher: Dispatcher, options: FeedOptions, owner: Owner = {},
+): AsyncGenerator<FeedEvent<T>, void> {
   const { table, prefix, signal } = options
   let { next, history } = parseCursor(options.from)
 
@@ -50,7 +52,7 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
     const reply = await connect(dispatcher, {
       method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
       headers: { Accept: 'application/x-ndjson; session=true', 'Raft-Session': next || resume ? history : undefined },
-      timeout: Infinity, waits: HEARTBEAT,
+      timeout: Infinity, waits: HEARTBEAT, hasProgress: true, owner,
     }).catch((error: unknown) => {
       if (resume === undefined || !rejectsResume(error)) throw error
       resume = undefined
@@ -81,6 +83,7 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
         if (line.revision + 1 >= (next ?? 0)) history = line.session
         continue
       }
+      if (line.event === 'progress' && line.noLeader && await dispatcher.nodes.isCutOff(reply.node)) break
 
       // A newer node may send other notices.
       if (!('revision' in line) || (line.event ?? 'progress') as string !== 'progress') continue

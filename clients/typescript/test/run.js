@@ -1,14 +1,16 @@
 // Tests the package as its users get it: packed, and installed outside the repository. The same scenarios then run on
 // three real nodes in Node.js and in Chromium.
+import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
+import { createServer, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { chromium } from 'playwright-core'
 import { startCluster } from '../../../samples/local/cluster.js'
+import { runManual } from './manual.js'
 
 const here = path => fileURLToPath(new URL(path, import.meta.url))
 const app = mkdtempSync(join(tmpdir(), 'raftcluster-package-'))
@@ -57,6 +59,30 @@ function controlOf(cluster) {
   return (action, ...args) => actions[action](...args)
 }
 
+/** Playwright hides preflights, so a proxy counts them. */
+async function checkPreflights(page, cluster) {
+  const [target, methods, stored] = [await cluster.leaderUrl(), [], new Set()]
+  const proxy = createServer((incoming, outgoing) => {
+    const { method, headers, url } = incoming
+    methods.push(method)
+    incoming.pipe(request(target + url, { method, headers }, response => {
+      if (method === 'GET') stored.add(response.headers['cache-control'])
+      response.pipe(outgoing.writeHead(response.statusCode, response.headers))
+    }))
+  }).listen(0, '127.0.0.1')
+  await once(proxy, 'listening')
+  const { token } = await cluster.request('PUT', '/v1/tokens/preflights', { role: 'write' })
+  const values = await page.evaluate(async options => {
+    const { kv } = new (await import('raftcluster')).RaftCluster(options)
+    const read = []
+    for (const value of '01234') read.push(await kv.put('cached', value).then(() => kv.get('cached')))
+    return read.map(row => row.value).join('')
+  }, { nodes: `http://127.0.0.1:${proxy.address().port}`, token })
+  proxy.close().closeAllConnections()
+  assert.deepEqual([values, methods.filter(one => one === 'OPTIONS').length, [...stored]], ['01234', 1, ['no-store']])
+  console.log('ok: ten calls need one preflight, and the browser stores no row')
+}
+
 const server = createServer(serve).listen(0, '127.0.0.1')
 await once(server, 'listening')
 const origin = `http://127.0.0.1:${server.address().port}`
@@ -65,9 +91,10 @@ try {
   install()
   const strict = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', '--skipDefaultLibCheck']
   run('node', [here('../node_modules/typescript/bin/tsc'), ...strict, 'types.ts'])
-  run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', 'calls.test.js'])
+  run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', 'calls.test.js', 'users.test.js'])
 
   cluster = await startCluster({ origin })
+  await runManual(cluster, app)
   const control = controlOf(cluster)
   const { runAll } = await import(pathToFileURL(join(app, 'scenarios.js')))
   await runAll('node', control)
@@ -78,6 +105,7 @@ try {
     await page.exposeFunction('control', control)
     await page.goto(origin)
     await page.evaluate('import("/scenarios.js").then(({ runAll }) => runAll("chromium", control))')
+    await checkPreflights(page, cluster)
   } else {
     console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
   }

@@ -15,12 +15,20 @@ export interface Call {
   signal?: AbortSignal
   /** For how many milliseconds a healthy node may send nothing, if the call asks it to wait. */
   waits?: number
+  /** Its stream has progress notices, so a pause between them is no reason to probe the node. */
+  hasProgress?: boolean
+  /** The user that it belongs to, set by its first attempt. The calls of a feed or a replication share the object. */
+  owner?: Owner
   /** It sends the client's session token, and takes the new one of a restored cluster. */
   followsSession?: boolean
   /** Another call may have used its idempotency key. */
   hasCallersKey?: boolean
   /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */
   outlastsLimits?: boolean
+}
+
+export interface Owner {
+  user?: string
 }
 
 export interface Reply {

@@ -1,18 +1,24 @@
 import { isOtherHistory } from '../errors.js'
-import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
+import { type Attempt, type Call, isWrite, jsonOf, type Owner, type Reply, targetOf } from './call.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
+import { claimsOf } from './jwt.js'
 import { Nodes } from './nodes.js'
-import { isRetryable, isSuccess, retryAfter } from './policy.js'
+import { isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
 import { Session } from './session.js'
+import { type ClientStatus, Status } from './status.js'
 import { backoff, now, sleep, within } from './time.js'
-import { type TokenProvider, Tokens } from './tokens.js'
+import { type CurrentToken, SignedOut, type TokenProvider, Tokens } from './tokens.js'
 
 export interface ClientOptions {
   /** The URLs of the nodes, or that of a load balancer. The client starts with the first. */
   nodes: string | readonly string[]
-  /** A token or JWT, or a callback that renews it. */
+  /** A token or JWT, or a callback that renews it. The client caches what the callback returns. */
   token?: string | TokenProvider
+  /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
+  currentToken?: CurrentToken
+  /** Is called when `status` changes. */
+  onStatus?: (status: ClientStatus) => void
   /** For how many milliseconds a call is retried. The default is 15,000. */
   timeout?: number
   /** After how many milliseconds the client leaves a silent node for one that responds. The default is 1,500. */
@@ -35,21 +41,26 @@ const LONG_ATTEMPT = 1000
 
 const isBrowser = 'location' in globalThis && 'isSecureContext' in globalThis
 
+const hasNoNetwork = () => isBrowser && !navigator.onLine
+
 /** Tries a call at one node after another, until it succeeds, is rejected for good, or times out. */
 export class Dispatcher {
   readonly nodes: Nodes
   readonly tokens: Tokens
+  readonly status: Status
   readonly session = new Session()
   readonly timeout: number
   readonly #fetch: typeof fetch
 
-  constructor({ nodes, token, timeout = 15_000, silenceTimeout = 1500, fetch: send }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
 
     // A browser's fetch fails if it is called as a method of another object.
     this.#fetch = (target, init) => (send ?? fetch)(target, init)
     this.nodes = new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
-    this.tokens = new Tokens(token)
+    this.tokens = new Tokens(options.token, options.currentToken)
+    this.status = new Status(this.nodes.all.length, options.onStatus)
     this.timeout = timeout
   }
 
@@ -64,8 +75,11 @@ export class Dispatcher {
     const failures = new Failures(call)
     let deadline = startedAt + timeout
     let rejected: string | undefined
+    let hasAskedForNewer = false
+    const owner = call.owner ?? {}
     for (let failed = 0; ;) {
       const token = await this.#token(call, rejected, deadline, failures)
+      this.#claim(owner, token, failures)
       const [node, session, sentAt] = [this.nodes.current, this.session.token, now()]
       const headers = headersOf(call, {
         Authorization: token && `Bearer ${token}`,
@@ -80,16 +94,25 @@ export class Dispatcher {
       const attempt = await this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       if (reply) this.#observe(call, reply, session)
-      if (reply && isSuccess(reply)) return { ...reply, node }
+      if (reply && isSuccess(reply)) return { ...reply, node, stream: this.#whileSignedIn(reply.stream, owner) }
 
       failures.add(node, attempt)
       if (call.signal?.aborted) throw failures.aborted()
+      if (!reply || (reply.status >= 500 && reply.status !== 507)) this.status.fail(node)
       if (now() - sentAt >= LONG_ATTEMPT) [failed, rejected] = [0, undefined]
       if (reply?.status === 401 && rejected === undefined && token !== undefined) {
         rejected = token
         if (await this.#token(call, rejected, deadline, failures) !== token) continue
       }
       rejected = undefined
+      if (reply?.status === 401) this.status.set('signed-out')
+
+      // The callback may have a JWT with new claims, or one that is signed with the provider's new key.
+      if (reply && (reply.status === 403 || lacksKey(reply)) && token !== undefined && !hasAskedForNewer) {
+        hasAskedForNewer = true
+        const newer = await within(this.tokens.getNewer(token, lacksKey(reply)), (deadline - now()) / 2, call.signal)
+        if (newer !== undefined && newer !== token) continue
+      }
       if (call.followsSession && isOtherHistory(reply?.problem) && this.session.token !== session) continue
       if (reply && !isRetryable(call, reply)) throw failures.rejected(reply)
 
@@ -109,11 +132,40 @@ export class Dispatcher {
   /** The token for the next attempt. It throws if there is to be no attempt. */
   async #token(call: Call, rejected: string | undefined, deadline: number, failures: Failures) {
     const found = await within(this.tokens.get(rejected).then(token => ({ token })), deadline - now(), call.signal)
-      .catch((cause: unknown) => Promise.reject(failures.withoutToken(cause)))
+      .catch((cause: unknown) => {
+        this.status.set(cause instanceof SignedOut ? 'signed-out' : hasNoNetwork() ? 'offline' : 'no-token')
+        throw failures.withoutToken(cause)
+      })
     if (call.signal?.aborted) throw failures.aborted()
     if (!found) throw failures.withoutToken(new Error('it did not return in time'))
     if (!(now() < deadline)) throw failures.timedOut()
     return found.token
+  }
+
+  /** What one user has begun never continues as another. A retry would also miss the stored outcome of its write. */
+  #claim(owner: Owner, token: string | undefined, failures: Failures): void {
+    const { user = owner.user } = claimsOf(token)
+    if (user !== (owner.user ?? user) && (this.tokens.tracksUser || failures.isOpen)) {
+      throw failures.withoutToken(new SignedOut('the user who began this has signed out'))
+    }
+    owner.user = user
+  }
+
+  /** A node keeps a feed open until its JWT expires, so the client ends it when its user has gone. */
+  #whileSignedIn(stream: Reply['stream'], owner: Owner): Reply['stream'] {
+    const isSignedIn = () => this.tokens.get().then(
+      token => (claimsOf(token).user ?? owner.user) === owner.user,
+      (failure: unknown) => !(failure instanceof SignedOut),
+    )
+    return stream && {
+      close: () => stream.close(),
+      read: async () => {
+        const chunk = await stream.read()
+        if (this.tokens.tracksUser && !await isSignedIn()) return undefined
+        if (chunk && this.status.value === 'offline') this.status.set('online')
+        return chunk
+      },
+    }
   }
 
   #attempt(call: Call, node: string, headers: Headers, idleTimeout: number, streams: boolean): Promise<Attempt> {
@@ -121,12 +173,17 @@ export class Dispatcher {
     const url = node + targetOf(call)
     const exchange = new Exchange(this.nodes, node, idleTimeout + (body?.length ?? 0) / SLOWEST_UPLOAD, call.signal)
 
-    // A browser's cache would make equal requests wait for each other.
-    const init = { method, headers, body: body as BodyInit | undefined, cache: 'no-store' } as const
-    return exchange.run(signal => this.#fetch(url, { ...init, signal }), streams)
+    // A browser's cache would store private rows, and make equal requests wait for each other. The mode `no-store`
+    // would bypass its cache of preflights too, so a request to another origin says the same in a header.
+    const hasPreflight = isBrowser && new URL(node).origin !== location.origin
+    if (hasPreflight) headers.set('Cache-Control', 'no-cache, no-store')
+    const init = { method, headers, body: body as BodyInit, cache: hasPreflight ? 'default' : 'no-store' } as const
+    return exchange.run(signal => this.#fetch(url, { ...init, signal }), streams, call.hasProgress)
   }
 
   #observe(call: Call, reply: Reply, sent: string | undefined): void {
+    this.tokens.clock.observe(reply.headers)
+    if (reply.status !== 401 && (reply.status < 500 || reply.status === 507)) this.status.set('online')
     if (call.followsSession && isOtherHistory(reply.problem) && this.session.token === sent) {
       this.session.token = undefined
     }

@@ -1,10 +1,14 @@
 import type { Problem } from '../schemas.js'
 import { type Attempt, type Reply, textOf } from './call.js'
 import type { Nodes } from './nodes.js'
-import { after, onAbort } from './time.js'
+import { after, now, onAbort } from './time.js'
 
 /** Only Node.js says that a request never left. A browser reports every network failure alike. */
 const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']
+
+/** The default of `--feed-progress`, and how late a notice may be, in milliseconds. */
+const PROGRESS_INTERVAL = 5000
+const PROGRESS_DELAY = 1500
 
 /** One request to one node. Its timeout measures silence, so a transfer continues while bytes flow. */
 export class Exchange {
@@ -14,6 +18,9 @@ export class Exchange {
   readonly #idleTimeout: number
   readonly #unlink: () => void
 
+  /** The longest pause that a feed has shown to be usual. Undefined for other responses. */
+  #usualPause: number | undefined
+
   constructor(nodes: Nodes, node: string, idleTimeout: number, signal: AbortSignal | undefined) {
     this.#nodes = nodes
     this.#node = node
@@ -22,12 +29,13 @@ export class Exchange {
   }
 
   /** With `streams`, the body of a 200 is left to the caller, who must close it. */
-  async run(send: (signal: AbortSignal) => Promise<Response>, streams: boolean): Promise<Attempt> {
+  async run(send: (signal: AbortSignal) => Promise<Response>, streams: boolean, hasProgress = false): Promise<Attempt> {
     try {
       const { status, headers, body } = await this.#receive(send(this.#end.signal))
       const reader = body?.getReader()
       const read = async () => reader && (await this.#receive(reader.read())).value
       if (streams && status === 200) {
+        if (hasProgress) this.#usualPause = PROGRESS_INTERVAL
         const stream = { read, close: () => this.#close() }
         return { kind: 'reply', reply: { status, headers, body: new Uint8Array(), stream } }
       }
@@ -51,12 +59,15 @@ export class Exchange {
 
   /** Timers run only during a read, so a caller may take its time between two chunks. */
   async #receive<T>(bytes: Promise<T>): Promise<T> {
+    const [startedAt, pause] = [now(), this.#usualPause]
+    const onSilent = () => this.#end.abort(new Error('the node is silent, or has lost the others'))
     const timers = [
       after(this.#idleTimeout, () => this.#end.abort(new Error('no response came in time'))),
-      this.#nodes.watch(this.#node, () => this.#end.abort(new Error('the node is silent, or has lost the others'))),
+      this.#nodes.watch(this.#node, onSilent, pause === undefined ? 0 : pause + PROGRESS_DELAY),
     ]
     try {
       const received = await bytes
+      if (pause !== undefined) this.#usualPause = Math.max(pause, now() - startedAt)
       this.#nodes.heard(this.#node)
       return received
     } finally {

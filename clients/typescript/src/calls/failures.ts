@@ -2,6 +2,7 @@ import { type ErrorCode, RaftClusterError } from '../errors.js'
 import type { Outcome, Problem } from '../schemas.js'
 import type { Attempt, Call, Reply } from './call.js'
 import { leavesOpen, settles } from './policy.js'
+import { SignedOut } from './tokens.js'
 
 /** The failed attempts of one call. It alone decides the outcome that the caller gets. */
 export class Failures {
@@ -48,6 +49,7 @@ export class Failures {
   }
 
   withoutToken(cause: unknown): RaftClusterError {
+    if (cause instanceof SignedOut) return this.#error('signed-out', cause.message, undefined)
     return this.#error('no-token', `the token callback failed: ${reasonOf(cause)}`, cause)
   }
 

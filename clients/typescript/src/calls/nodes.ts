@@ -15,6 +15,7 @@ export class Nodes {
   readonly #fetch: typeof fetch
   readonly #interval: number
   readonly #heardAt = new Map<string, number>()
+  readonly #suspects = new Set<string>()
   readonly #checks = new Map<string, Promise<boolean>>()
   #current: string
 
@@ -33,16 +34,27 @@ export class Nodes {
 
   /** Many calls may fail at one node, and only the first of them moves the client on. */
   leave(node: string): void {
+    this.#suspects.add(node)
     if (node === this.#current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node
   }
 
   heard(node: string): void {
     this.#heardAt.set(node, now())
+    this.#suspects.delete(node)
   }
 
-  /** Calls an action if a node falls silent. Returns the function that ends the watch. */
-  watch(node: string, onSilent: () => void): () => void {
+  /** Whether a node that responds has lost its leader, while another node has one. */
+  async isCutOff(node: string): Promise<boolean> {
+    return this.all.length > 1 && this.#check(node)
+  }
+
+  /**
+   * Calls an action if a node falls silent. Returns the function that ends the watch.
+   * @param patience For how many milliseconds silence is expected, unless another call fails at the node.
+   */
+  watch(node: string, onSilent: () => void, patience: number): () => void {
     if (this.all.length === 1) return () => undefined
+    const expectedUntil = now() + patience
     let isOver = false
     const next = (isSilent: boolean) => {
       if (isOver) return
@@ -50,7 +62,8 @@ export class Nodes {
       else cancel = after(this.#interval, tick)
     }
     const tick = () => {
-      const left = this.#interval - this.#quietFor(node)
+      const isExpected = now() < expectedUntil && !this.#suspects.has(node)
+      const left = isExpected ? this.#interval : this.#interval - this.#quietFor(node)
       if (left > 0) cancel = after(left, tick)
       else void this.#check(node).then(next)
     }

@@ -36,6 +36,10 @@ export function settles({ headers, problem }: Reply): boolean {
   return headers.has('Raft-Replayed') || (DECIDED_BY_LOG.includes(problem.code) && problem.field !== 'Raft-Resolve')
 }
 
+/** Whether a node lacks the key of the JWT, and can't tell yet whether that is new or withdrawn. */
+export const lacksKey = ({ problem }: Reply) =>
+  problem?.code === 'not-caught-up' && problem.detail.includes('the JWT\'s key is unknown')
+
 /** The pause that a response asks for, in milliseconds. A proxy may send a date. */
 export function retryAfter({ headers }: Reply): number {
   const text = headers.get('Retry-After') ?? '0'

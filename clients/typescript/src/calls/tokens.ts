@@ -1,3 +1,4 @@
+import { type Claims, claimsOf, NodeClock } from './jwt.js'
 import { sleep, within } from './time.js'
 
 /**
@@ -6,8 +7,18 @@ import { sleep, within } from './time.js'
  */
 export type TokenProvider = (request: { rejected?: string }) => string | Promise<string>
 
-/** The part of a JWT's lifetime after which it is renewed. */
-const RENEWAL = 2 / 3
+/**
+ * Returns the token of the user who is signed in now, or nothing if nobody is. The client calls it before each request,
+ * so it must cache, as sign-in libraries do. `rejected` is a token that has expired or that a node has rejected.
+ */
+export type CurrentToken
+  = (request: { rejected?: string }) => string | null | undefined | Promise<string | null | undefined>
+
+/** The app's callback says that nobody is signed in. */
+export class SignedOut extends Error {}
+
+/** The part of a JWT's lifetime that is left when it is renewed. */
+const RENEWAL = 1 / 3
 
 /** The pause in milliseconds after a renewal that failed or returned the same token. */
 const RENEWAL_PAUSE = 1000
@@ -15,37 +26,66 @@ const RENEWAL_PAUSE = 1000
 /** After so many milliseconds a provider that hangs is called again. */
 const RENEWAL_TIMEOUT = 30_000
 
-/** The current token. All calls share one renewal. It uses the wall clock, which also runs while a laptop sleeps. */
-export class Tokens {
-  readonly #provider: TokenProvider | undefined
-  #token: string | undefined
-  #renewAt = Infinity
-  #expiresAt = Infinity
-  #renewal: { rejected: string | undefined, token: Promise<string> } | undefined
+interface Renewal {
+  rejected: string | undefined
+  hasStarted: boolean
+  token: Promise<string>
+}
 
-  constructor(source: string | TokenProvider | undefined) {
-    if (typeof source === 'function') this.#provider = source
-    else if (source !== undefined) this.#token = checked(source)
+/** The current token. Calls share renewals, and only one runs at a time, because a refresh token may work once. */
+export class Tokens {
+  readonly clock = new NodeClock()
+  readonly #provider: CurrentToken | undefined
+  readonly #caches: boolean
+  #token: string | undefined
+  #claims: Claims = {}
+  #lifetime = 0
+  #askedAt = -Infinity
+  #doubtedAt = -Infinity
+  #signOuts = 0
+  #renewal: Renewal | undefined
+
+  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined) {
+    if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
+    this.#caches = !current
+    if (typeof source === 'string') this.#token = checked(source)
+    else this.#provider = source ?? current
+  }
+
+  /** Whether the app says when the user changes, so that another subject is known to be another person. */
+  get tracksUser(): boolean {
+    return !this.#caches || this.#signOuts > 0
   }
 
   async get(rejected?: string): Promise<string | undefined> {
-    const provider = this.#provider
-    if (!provider) return this.#token
-    const isUsable = this.#token !== undefined && this.#token !== rejected && Date.now() < this.#expiresAt
-    if (isUsable && Date.now() < this.#renewAt) return this.#token
-
-    const renewal = this.#renewal ??= {
-      rejected, token: this.#renew(provider, rejected).finally(() => this.#renewal = undefined),
-    }
-    if (isUsable) {
+    if (!this.#provider) return this.#token
+    const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
+    if (this.#caches && isUsable) {
       // A provider that is slow or down delays no call while the token lasts.
-      renewal.token.catch(() => undefined)
+      if (this.#untilRenewal() <= 0) this.#join(undefined).token.catch(() => undefined)
       return this.#token
     }
 
     // A renewal that did not know of the rejection may have taken the token from a cache.
+    const renewal = this.#join(rejected)
     const token = await renewal.token
     return token === rejected && renewal.rejected !== rejected ? this.get(rejected) : token
+  }
+
+  /** Asks for a token that may do better than one that is still valid. It asks once a second, and never fails. */
+  async getNewer(token: string, isRejected: boolean): Promise<string | undefined> {
+    if (!this.#provider || (!this.#caches && !isRejected)) return token
+    const isDue = this.#token === token && Math.abs(Date.now() - this.#doubtedAt) >= RENEWAL_PAUSE
+    if (isDue) this.#doubtedAt = Date.now()
+    await (isDue ? this.#join(isRejected ? token : undefined) : this.#renewal)?.token.catch(() => undefined)
+    return this.#token
+  }
+
+  /** Drops the token, and the result of a renewal in progress. */
+  forget(): void {
+    if (!this.#provider) return
+    this.#signOuts++
+    this.#token = this.#renewal = undefined
   }
 
   /** Renews the token when that is due. Returns when it has been replaced, or when the signal aborts. */
@@ -54,39 +94,68 @@ export class Tokens {
     for (;;) {
       await this.#renewal?.token.catch(() => undefined)
       if (this.#token !== first) return
-      await sleep(this.#renewAt - Date.now(), signal)
+      await sleep(this.#untilRenewal(), signal)
       if (signal.aborted) return
       await this.get().catch(() => undefined)
     }
   }
 
-  async #renew(provider: TokenProvider, rejected: string | undefined): Promise<string> {
-    const startedAt = Date.now()
-    this.#renewAt = startedAt + RENEWAL_PAUSE
-    const token = await within(Promise.resolve(provider({ rejected })).then(checked), RENEWAL_TIMEOUT)
-    if (token === undefined) throw new Error('it did not return in time')
+  #left(): number {
+    return (this.#claims.expiresAt ?? Infinity) - this.clock.now()
+  }
+
+  #untilRenewal(): number {
+    return Math.max(this.#left() - this.#lifetime * RENEWAL, RENEWAL_PAUSE - Math.abs(Date.now() - this.#askedAt))
+  }
+
+  /** Without a cache, a renewal that has started may name an earlier user. So the next one follows it. */
+  #join(rejected: string | undefined): Renewal {
+    const last = this.#renewal
+    if (last && (this.#caches || !last.hasStarted)) return last
+    const start = () => {
+      renewal.hasStarted = true
+      return this.#renew(this.#caches || rejected === (this.#token ?? rejected) ? rejected : undefined)
+    }
+    const end = () => {
+      if (this.#renewal === renewal) this.#renewal = undefined
+    }
+    const token = (last?.token ?? Promise.resolve()).then(start, start).finally(end)
+    const renewal: Renewal = { rejected, hasStarted: false, token }
+    return this.#renewal = renewal
+  }
+
+  async #renew(rejected: string | undefined): Promise<string> {
+    const signOuts = this.#signOuts
+    this.#askedAt = Date.now()
+    let token = await this.#ask(rejected)
+    if (token !== rejected && (claimsOf(token).expiresAt ?? Infinity) <= this.clock.now()) {
+      // Either a cache has returned an expired JWT, or the device's clock is ahead. A second JWT tells which.
+      const expired = token
+      token = await this.#ask(expired)
+      const { issuedAt, expiresAt = Infinity } = claimsOf(token)
+      if (token !== expired && expiresAt <= this.clock.now()) this.clock.assume(issuedAt)
+    }
+    if (signOuts !== this.#signOuts) return this.#join(undefined).token
     if (token !== this.#token) {
-      const lifetime = lifetimeOf(token)
       this.#token = token
-      this.#renewAt = startedAt + lifetime * RENEWAL
-      this.#expiresAt = startedAt + lifetime
+      const { issuedAt = this.clock.now(), expiresAt = issuedAt } = this.#claims = claimsOf(token)
+      if (issuedAt > this.clock.now()) this.clock.assume(issuedAt)
+      this.#lifetime = expiresAt - issuedAt
+      this.#askedAt = this.#left() > this.#lifetime * RENEWAL ? -Infinity : this.#askedAt
     }
     return token
+  }
+
+  async #ask(rejected: string | undefined): Promise<string> {
+    const asked = Promise.resolve(this.#provider?.({ rejected })).then(token => ({ token }))
+    const found = await within(asked, RENEWAL_TIMEOUT)
+    if (!found) throw new Error('it did not return in time')
+    if (!this.#caches && !found.token) throw new SignedOut('nobody is signed in')
+    return checked(found.token)
   }
 }
 
 function checked(token: unknown): string {
   if (typeof token === 'string' && /^[ -~]+$/.test(token)) return token
   throw new TypeError('A token is a string of printable ASCII characters.')
-}
-
-/** A JWT's lifetime in milliseconds, by its issuer's clock if it has `iat`. Other tokens last until a rejection. */
-function lifetimeOf(token: string): number {
-  try {
-    const payload = atob((token.split('.')[1] ?? '').replaceAll('-', '+').replaceAll('_', '/'))
-    const { exp = Infinity, iat = Date.now() / 1000 } = JSON.parse(payload) as { exp?: number, iat?: number }
-    return exp > iat ? (exp - iat) * 1000 : Infinity
-  } catch {
-    return Infinity
-  }
 }

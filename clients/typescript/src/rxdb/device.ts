@@ -13,6 +13,8 @@ export interface Device {
   state(): State
   /** Has RxDB pull. */
   resync(): void
+  /** Loads what the adapter has stored. It fails if the collection belongs to other rows. */
+  load(): Promise<void>
   onRefused(refusal: Refusal, doc: Doc): unknown
 }
 

@@ -1,12 +1,15 @@
 import type { ReplicationOptions, RxCollection, WithDeleted } from 'rxdb'
 import { replicateRxCollection, type RxReplicationState } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
+import { sleep } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
+import { bindRunning, bindStored } from './binding.js'
 import type { Device } from './device.js'
 import { Puller } from './puller.js'
 import { Pusher } from './pusher.js'
 import { Remote } from './remote.js'
 import { Store } from './store.js'
+import { Tabs } from './tabs.js'
 import type { Checkpoint, Note, Refusal, Row } from './types.js'
 
 export type { Checkpoint, Refusal }
@@ -19,6 +22,10 @@ export interface RaftClusterReplicationOptions<T> extends Partial<RxOptions<T>> 
   table: string
   /** A row's key is this prefix and the document's primary key. */
   prefix?: string
+  /** Only downloads, as for a viewer. A change of the collection is never sent, and a download may undo it. */
+  readOnly?: boolean
+  /** Allows a collection that has another table or prefix too. All its documents are then copied to this one. */
+  copyDocuments?: boolean
   /** Receives each document whose change the cluster did not take as it was. The default logs a warning. */
   onRefused?: (refusal: Refusal, doc: WithDeleted<T>) => unknown
 }
@@ -41,13 +48,22 @@ export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T
 }
 
 function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterReplication<Row> {
-  const { client, collection, table, prefix = '', onRefused = warn, ...rxOptions } = options
+  const { client, collection, table, prefix = '', onRefused = warn, ...rest } = options
+  const { readOnly = false, copyDocuments = false, ...rxOptions } = rest
+  const rows = `${table}/${prefix}`
   const end = new AbortController()
+  const remote = new Remote(client.dispatcher, table, prefix, end.signal)
+  bindRunning(collection, rows, end.signal, copyDocuments)
+  let isBound = false
   const stream$ = new Subject<'RESYNC'>()
   const notes = new Store<Note>('n', () => device.state(), note => !note.refusal)
   const device: Device = {
-    collection, notes, onRefused,
-    remote: new Remote(client.dispatcher, table, prefix, end.signal),
+    collection, notes, onRefused, remote,
+    async load() {
+      if (!isBound) await bindStored(collection, rows, copyDocuments)
+      isBound = true
+      await notes.load()
+    },
     replication: () => replication,
     resync: () => stream$.next('RESYNC'),
     state() {
@@ -60,36 +76,47 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
 
   // RxDB pulls again while a batch is full, so a size of 1 has it pull until nothing comes.
   const replication = replicateRxCollection<Row, Checkpoint>({
-    replicationIdentifier: `raftcluster:${table}/${prefix}`, ...rxOptions, collection,
+    replicationIdentifier: `raftcluster:${rows}`, ...rxOptions, collection,
     pull: { handler: checkpoint => puller.pull(checkpoint), batchSize: 1, stream$ },
-    push: { handler: pushed => pusher.push(() => pushed) },
+    push: readOnly ? undefined : { handler: pushed => pusher.push(() => pushed) },
   })
   replication.canceled$.subscribe(isCanceled => {
     if (isCanceled) end.abort()
   })
-  if (options.live !== false) void puller.watch(end.signal)
+  if (options.live !== false) void Promise.all([puller.watch(end.signal), retryWaiting()])
 
-  async function loadNotes() {
-    await replication.startPromise
-    await notes.load()
+  async function retryWaiting() {
+    while (!end.signal.aborted && !readOnly) {
+      await sleep(replication.retryTime ?? 5000, end.signal)
+      const isRunning = replication.internalReplicationState && !replication.isStoppedOrPaused()
+      if (isRunning) await pusher.retryWaiting().catch(() => undefined)
+    }
   }
 
-  return Object.assign(replication, {
+  const { database } = collection
+  const channel = JSON.stringify([database.name, collection.name, replication.replicationIdentifier])
+  const tabs = new Tabs(database.multiInstance ? channel : undefined, {
     async refused() {
-      await loadNotes()
+      await notes.load()
       return notes.entries().flatMap(([, { refusal, doc }]) => refusal ? [{ refusal, doc }] : [])
     },
     async retry(id: string) {
-      await loadNotes()
-      if (notes.get(id)?.refusal) await pusher.retry(id)
+      await notes.load()
+      if (notes.get(id)?.refusal) await pusher.retry([id])
     },
     async discard(id: string) {
-      await loadNotes()
+      await notes.load()
       const note = notes.get(id)
       if (!note?.refusal) return
       notes.set(id, { doc: note.doc })
       await notes.save()
       device.resync()
     },
+  }, replication.startPromise, end.signal)
+
+  return Object.assign(replication, {
+    refused: () => tabs.run('refused'),
+    retry: (id: string) => tabs.run('retry', id),
+    discard: (id: string) => tabs.run('discard', id),
   })
 }

@@ -1,5 +1,5 @@
 import { deepEqual, getAssumedMasterState } from 'rxdb'
-import { sleep } from '../calls/time.js'
+import { sleep, within } from '../calls/time.js'
 import { type Device, docOf, idOf, rowOf } from './device.js'
 import type { Pusher } from './pusher.js'
 import type { Checkpoint, Doc, Note, Row } from './types.js'
@@ -7,6 +7,9 @@ import type { Checkpoint, Doc, Note, Row } from './types.js'
 /** How many pushed documents one pull reads back. */
 const BATCH = 100
 const DEFINITION_INTERVAL = 15_000
+
+/** For how many milliseconds a download lets an upload go first, which saves reading its documents back later. */
+const UPLOAD_PATIENCE = 1000
 
 type Rows = Map<string, { row: Row | null, isGone: boolean, revision: number }>
 
@@ -21,7 +24,8 @@ export class Puller {
   /** RxDB stores no checkpoint without documents. So this says where to continue from one that it has stored. */
   #quiet: { checkpoint: Checkpoint, position: Checkpoint } | undefined
   #cursor: Checkpoint | undefined
-  #definitionTime = Date.now()
+  #definitionRead = { time: Date.now(), next: 0 }
+  #uploaded: Promise<string[] | undefined> | undefined
 
   constructor(device: Device, pusher: Pusher) {
     this.#device = device
@@ -31,13 +35,9 @@ export class Puller {
   async pull(checkpoint: Checkpoint = { next: 0 }): Promise<{ documents: Doc[], checkpoint: Checkpoint }> {
     const device = this.#device
     const { notes, remote } = device
-    await notes.load()
+    await device.load()
     if (!remote.definition) await remote.readDefinition()
-    await this.#pusher.finishPending()
-    const pushed = notes.firstDue(BATCH)
-
-    // RxDB ignores a pulled document until it has noted the end of that document's push.
-    if (pushed.length > 0) await device.state().streamQueue.up
+    const pushed = await this.#pushedIds()
     const settled = pushed.flatMap((id): [string, Note][] => {
       const note = notes.get(id)
       return note && !note.refusal ? [[id, note]] : []
@@ -71,28 +71,62 @@ export class Puller {
   /** Waits for changes, and has RxDB pull them. */
   async watch(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const pause = await this.#poll().catch(() => 1000)
+      const pause = await this.#awaitChange(signal).catch(() => 1000)
       if (pause) await sleep(pause, signal)
     }
   }
 
+  /** The pushed documents that can be read back now. It returns none while an upload is slow or fails. */
+  async #pushedIds(): Promise<string[]> {
+    const device = this.#device
+    const uploaded = this.#uploaded ??= this.#pusher.finishPending().then(async () => {
+      const pushed = device.notes.firstDue(BATCH)
+
+      // RxDB ignores a pulled document until it has noted the end of that document's push.
+      if (pushed.length > 0) await device.state().streamQueue.up
+      return pushed
+    }).catch(() => sleep(device.replication().retryTime ?? UPLOAD_PATIENCE).then(() => undefined))
+    const pushed = await within(uploaded, UPLOAD_PATIENCE)
+    const forget = () => {
+      if (this.#uploaded === uploaded) this.#uploaded = undefined
+    }
+    if (pushed) forget()
+    else void uploaded.then(forget).then(() => device.resync())
+    return pushed ?? []
+  }
+
   /** Returns how long to pause. */
-  async #poll(): Promise<number> {
+  async #awaitChange(signal: AbortSignal): Promise<number> {
     const device = this.#device
     const from = this.#cursor
     if (!from) return 100
-    if (Date.now() - this.#definitionTime > DEFINITION_INTERVAL) {
-      const { tag } = await device.remote.readDefinition()
-      this.#definitionTime = Date.now()
-      if (tag !== from.definition) device.resync()
+    await this.#checkDefinition(from.next)
+    for await (const reached of device.remote.whileQuiet(from)) {
+      const [quiet, cursor] = [this.#quiet, this.#cursor]
+      const isFurther = quiet && quiet.position === cursor && reached.next > cursor.next
+      if (isFurther) this.#cursor = quiet.position = { ...cursor, ...reached }
+      await this.#checkDefinition(reached.next)
     }
-    const reached = await device.remote.wait(from)
-    if (!reached) {
-      device.resync()
-      return 50
+    const seen = this.#cursor
+    device.resync()
+    for (let waited = 0; this.#cursor === seen && waited < UPLOAD_PATIENCE; waited += 50) await sleep(50, signal)
+
+    // RxDB holds every pull back while a push runs. The notes keep the two apart here, so the pull may start.
+    const isPushing = device.state().events.active.up
+    if (this.#cursor === seen && isPushing.getValue()) {
+      isPushing.next(false)
+      isPushing.next(true)
     }
-    if (this.#cursor === from && this.#quiet?.position === from) this.#cursor = this.#quiet.position = reached
     return 0
+  }
+
+  /** The feed says nothing of a new definition. But none can have come while the cluster's revision stands. */
+  async #checkDefinition(next: number): Promise<void> {
+    const read = this.#definitionRead
+    if (next === read.next || Date.now() - read.time <= DEFINITION_INTERVAL) return
+    const { tag } = await this.#device.remote.readDefinition()
+    this.#definitionRead = { time: Date.now(), next }
+    if (tag !== this.#cursor?.definition) this.#device.resync()
   }
 
   /** Reads one batch of the feed into `docs`. Returns the position behind it, and whether nothing more is there. */

@@ -5,6 +5,9 @@ import type { Doc, Note, Refusal, Row } from './types.js'
 import { Uploads } from './uploads.js'
 import { Writer } from './writer.js'
 
+/** How many refused documents one upload sends again. */
+const BATCH = 100
+
 type Pushed = RxReplicationWriteToMasterRow<Row>[]
 
 /** Sends the device's changes, and keeps a note on each document until a pull has brought its merged row. */
@@ -13,6 +16,9 @@ export class Pusher {
   readonly #uploads: Uploads
   readonly #writer: Writer
   #turn: Promise<unknown> = Promise.resolve()
+
+  /** False once it is known that no document waits for space. */
+  #mayWait = true
 
   constructor(device: Device) {
     this.#device = device
@@ -43,6 +49,7 @@ export class Pusher {
       const isConflict = refusal.code === 'conflict'
       if (isConflict) conflicts.push(docOf(device, id, row ?? note.doc, !row))
       if (notes.get(id) === note) notes.set(id, { ...note, isSent: false, ...(!isConflict && { refusal }) })
+      this.#mayWait ||= refusal.code === 'quota-exceeded'
     }
     await notes.save()
     device.resync()
@@ -68,26 +75,47 @@ export class Pusher {
     })
   }
 
-  /** Sends a refused document again. */
-  async retry(id: string): Promise<void> {
+  /** Sends the documents again that wait for space in their table. */
+  async retryWaiting(): Promise<void> {
+    if (!this.#mayWait) return
+    const { notes } = this.#device
+    await this.#device.load()
+    const ids = notes.entries().filter(([, { refusal }]) => refusal?.code === 'quota-exceeded').map(([id]) => id)
+    this.#mayWait = ids.length > 0
+    for (let at = 0; at < ids.length && !notes.get(ids[at - 1] ?? '')?.refusal; at += BATCH) {
+      await this.retry(ids.slice(at, at + BATCH), true)
+    }
+  }
+
+  /** Sends refused documents again. An automatic retry repeats no refusal, and no upload that may be applied. */
+  async retry(ids: string[], isAutomatic = false): Promise<void> {
     const device = this.#device
     const { notes } = device
-    const refused = await this.#inTurn(async () => {
-      const note = notes.get(id)
-      if (!note?.refusal) return undefined
-      const refusals = await this.#writer.write([{ id, base: note.base ?? null, value: rowOf(device, note.doc) }])
-      const refusal = withoutRow(refusals.get(id))
-      if (notes.get(id) === note) notes.set(id, refusal ? { ...note, refusal } : { doc: note.doc })
+    const results = await this.#inTurn(async () => {
+      const drafts = ids.flatMap(id => {
+        const note = notes.get(id)
+        return note?.refusal ? [{ id, note }] : []
+      })
+      const refusals = await this.#writer.write(drafts.map(({ id, note }) =>
+        ({ id, base: note.base ?? null, value: rowOf(device, note.doc), isInDoubt: isAutomatic && note.isInDoubt })))
+      const results = drafts.map(({ id, note }) => ({ id, note, refusal: withoutRow(refusals.get(id)) }))
+        .filter(({ note, refusal }) => !isAutomatic || refusal?.code !== note.refusal?.code)
+      for (const { id, note, refusal } of results) {
+        if (notes.get(id) === note) notes.set(id, refusal ? { ...note, refusal } : { doc: note.doc })
+        this.#mayWait ||= refusal?.code === 'quota-exceeded'
+      }
       await notes.save()
-      return refusal && { refusal, doc: note.doc }
+      return results
     })
-    if (refused) await device.onRefused(refused.refusal, refused.doc)
-    device.resync()
+    for (const { note, refusal } of results) {
+      if (refusal) await device.onRefused(refusal, note.doc)
+    }
+    if (results.length > 0) device.resync()
   }
 
   /** Notes and bases are only right while no upload is undecided. So writers take turns, and finish the last first. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(() => this.#device.notes.load()).then(() => this.#uploads.finish()).then(work)
+    const result = this.#turn.then(() => this.#device.load()).then(() => this.#uploads.finish()).then(work)
     this.#turn = result.catch(() => undefined)
     return result
   }

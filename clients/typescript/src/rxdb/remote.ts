@@ -1,17 +1,18 @@
-import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js'
+import { type Call, jsonOf, type Owner, type Reply, segment, textOf } from '../calls/call.js'
 import type { Dispatcher } from '../calls/dispatcher.js'
 import { hasCode, RaftClusterError } from '../errors.js'
+import { follow } from '../feed.js'
 import { JSON_TYPE } from '../rows.js'
 import type { Schemas } from '../schemas.js'
 import { membersOf, stringifyWith } from './json.js'
 import type { Checkpoint, Row, Write } from './types.js'
 
 const MAXIMUM_KEY = 1024
-const POLL = 20_000
 
 export type UploadOutcome
   = | { kind: 'applied', refused: Schemas['UploadResult']['refused'] }
-    | { kind: 'rejected', code: 'malformed' | 'too-large', detail: string }
+    | { kind: 'rejected', code: 'malformed' | 'too-large' | 'quota-exceeded', detail: string }
+    | { kind: 'rejected', code: 'forbidden', detail: string, mayBeApplied: boolean }
     | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
 
 export interface Batch {
@@ -33,6 +34,7 @@ export class Remote {
   readonly #table: string
   readonly #path: string
   readonly #signal: AbortSignal
+  readonly #owner: Owner = {}
   readonly prefix: string
 
   /** The definition that was read last. */
@@ -67,13 +69,18 @@ export class Remote {
     } catch (error) {
       if (!(error instanceof RaftClusterError)) throw error
       const { problem, outcome, status, message } = error
-      if (problem?.code === 'out-of-step') {
-        return { kind: 'out-of-step', number: problem.number ?? 0, mayBeApplied: outcome !== 'not-applied' }
-      }
+      const mayBeApplied = outcome !== 'not-applied'
+      if (problem?.code === 'out-of-step') return { kind: 'out-of-step', number: problem.number ?? 0, mayBeApplied }
+
+      const detail = problem?.detail ?? message
+      if (problem?.code === 'forbidden') return { kind: 'rejected', code: problem.code, detail, mayBeApplied }
+
+      // The log checks a quota only for an upload that it has not applied.
+      if (problem?.code === 'quota-exceeded') return { kind: 'rejected', code: problem.code, detail }
 
       // These depend on the bytes alone, so an earlier attempt was rejected too.
       if (status !== 400 && status !== 413) throw error
-      return { kind: 'rejected', code: status === 400 ? 'malformed' : 'too-large', detail: problem?.detail ?? message }
+      return { kind: 'rejected', code: status === 400 ? 'malformed' : 'too-large', detail }
     }
   }
 
@@ -91,17 +98,17 @@ export class Remote {
     return this.#batch({ next: 0 })
   }
 
-  /** Returns how far the feed has come without a change, or nothing if there is something to pull. */
-  async wait(position: Checkpoint): Promise<Checkpoint | undefined> {
-    const call = { ...this.#feed(position, POLL), waits: POLL, timeout: POLL + this.#dispatcher.timeout }
+  /** Yields how far the feed has come without a change. It ends when there is something to pull. */
+  async* whileQuiet({ next, session }: Checkpoint): AsyncGenerator<Checkpoint, void> {
+    const from = session ? `${next}@${session}` : next
+    const options = { table: this.#table, prefix: this.prefix, from, progress: true, signal: this.#signal }
     try {
-      const { status, headers, stream } = await this.#dispatcher.send(call, true)
-      stream?.close()
-      if (status !== 204) return undefined
-      return { ...position, next: Number(headers.get('Raft-Next')), session: headers.get('Raft-Session') }
+      for await (const { changes, revision, cursor } of follow(this.#dispatcher, options, this.#owner)) {
+        if (changes.length > 0) return
+        yield { next: revision + 1, session: cursor?.split('@')[1] ?? session }
+      }
     } catch (error) {
-      if (hasCode(error, 'compacted', 'malformed')) return undefined
-      throw error
+      if (!hasCode(error, 'compacted', 'malformed')) throw error
     }
   }
 
@@ -145,7 +152,9 @@ export class Remote {
   }
 
   async #batch(position: Checkpoint): Promise<Batch> {
-    const call = this.#feed(position, 1)
+    const query = { table: this.#table, prefix: this.prefix, from: position.next, wait: '1ms' }
+    const headers = { Accept: 'application/json', 'Raft-Session': position.session ?? undefined }
+    const call = this.#call('/v1/changes', { query, headers, waits: this.#dispatcher.timeout })
     const reply = await this.#dispatcher.send(call)
     const session = reply.headers.get('Raft-Session')
     if (reply.status === 204) return { events: [], next: Number(reply.headers.get('Raft-Next')), session }
@@ -155,13 +164,7 @@ export class Remote {
     return position.next && batch.events.length === 0 ? this.#batch({ next: batch.next, session }) : batch
   }
 
-  #feed({ next, session }: Checkpoint, wait: number): Call {
-    const query = { table: this.#table, prefix: this.prefix, from: next, wait: `${wait}ms` }
-    const headers = { Accept: 'application/json', 'Raft-Session': session ?? undefined }
-    return this.#call('/v1/changes', { query, headers, waits: wait + this.#dispatcher.timeout })
-  }
-
   #call(path: string, rest: Partial<Call> = {}): Call {
-    return { method: 'GET', path, signal: this.#signal, outlastsLimits: true, ...rest }
+    return { method: 'GET', path, signal: this.#signal, outlastsLimits: true, owner: this.#owner, ...rest }
   }
 }

@@ -7,7 +7,7 @@ export type Doc = Row & { _deleted: boolean }
 
 /** Why the cluster did not take a document as it was. */
 export interface Refusal {
-  code: Schemas['UploadResult']['refused'][number]['code'] | 'out-of-step' | 'unknown-outcome'
+  code: Schemas['UploadResult']['refused'][number]['code'] | 'out-of-step' | 'unknown-outcome' | 'quota-exceeded'
   table: string
   key: string
   columns: string[]

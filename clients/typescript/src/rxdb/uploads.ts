@@ -53,9 +53,22 @@ export class Uploads {
       // The first number passes also when the device is forgotten, so its upload has no writes.
       const isOpening = number === 1
       const outcome = await this.#remote.upload(isOpening ? '' : pending.writes, device, number)
+      const isForbidden = outcome.kind === 'rejected' && outcome.code === 'forbidden'
+      if (isOpening && outcome.kind === 'rejected' && (isForbidden || outcome.code === 'quota-exceeded')) {
+        store.set('next', newDevice())
+        await store.save()
+        return outcome
+      }
       if (isOpening) {
         store.set('next', { ...outcome.kind === 'applied' ? { device, number: 2 } : newDevice(), pending })
         if (outcome.kind === 'rejected') throw new Error(`/v1/uploads: ${outcome.detail}`)
+        continue
+      }
+      if (isForbidden && (outcome.mayBeApplied || !isFirstAttempt)) {
+        // The user has lost the right to ask what became of an earlier attempt.
+        await this.#listener.onDoubt(pending.ids)
+        store.set('next', newDevice())
+        await store.save()
         continue
       }
       if (outcome.kind === 'out-of-step') {
@@ -94,7 +107,14 @@ export class Uploads {
       return new Map(outcome.refused.map(({ id, ...refusal }) => [ids[Number(id)] ?? id, refusal]))
     }
     const { code, detail } = outcome
-    if (ids.length === 1) return new Map([[ids[0], { code, detail, ...this.#remote.locate(ids[0]), columns: [] }]])
+    const refuseAll = () => new Map(ids.map(id => [id, { code, detail, ...this.#remote.locate(id), columns: [] }]))
+    if (ids.length === 1 || code === 'forbidden') return refuseAll()
+    if (code === 'quota-exceeded') {
+      // Deletes free space, so they must not wait for it.
+      const [deletes, others] = [changes.filter(({ value }) => !value), changes.filter(({ value }) => value)]
+      if (deletes.length === 0 || others.length === 0) return refuseAll()
+      return new Map([...await this.send(deletes), ...await this.send(others)])
+    }
     const half = ids.length >> 1
     return new Map([...await this.send(changes.slice(0, half)), ...await this.send(changes.slice(half))])
   }

@@ -13,7 +13,7 @@ const silent = ({ signal }) => new Promise((_, reject) => signal.addEventListene
 const lines = (...all) => () =>
   new Response(all.map(line => `${JSON.stringify(line)}\n`).join(''), { headers: { 'Raft-Session': 'S' } })
 const event = (revision, op) => ({ revision, changes: [{ op, table: 'kv', key: `k${revision}` }] })
-const jwt = (id, lifetime) => `h.${btoa(JSON.stringify({ id, iat: 1000, exp: 1000 + lifetime }))}.s`
+const jwt = (id, lifetime, iat = Date.now() / 1000) => `h.${btoa(JSON.stringify({ id, iat, exp: iat + lifetime }))}.s`
 
 /** A client of the nodes a and b, whose requests get these responses in turn. */
 function scripted(script, { probe = ok(), ...options } = {}) {
@@ -119,8 +119,8 @@ test('a JWT is renewed early, and serves while its provider is down', async t =>
   const token = () => [2, 3].includes(++calls) ? Promise.reject(new Error('down')) : jwt(calls, 60)
   const { client } = scripted([], { token })
   const tokenAt = async seconds => (time = seconds * 1000, [await client.token(), await new Promise(setImmediate)][0])
-  assert.deepEqual([await tokenAt(0), await tokenAt(39), calls], [jwt(1, 60), jwt(1, 60), 1])
-  assert.deepEqual([await tokenAt(41), calls], [jwt(1, 60), 2])
+  assert.deepEqual([await tokenAt(0), await tokenAt(39), calls], [jwt(1, 60, 0), jwt(1, 60, 0), 1])
+  assert.deepEqual([await tokenAt(41), calls], [jwt(1, 60, 0), 2])
   time = 61_000
   await assert.rejects(client.kv.put('k', 'v'), { code: 'no-token', outcome: 'not-applied' })
   assert.equal(await tokenAt(62), jwt(4, 60))
@@ -151,9 +151,9 @@ test('a feed resumes its rows after its token has expired', async () => {
 })
 
 test('a waiter for a lock asks again with each new token, as the same owner', async () => {
-  let issued = 0
-  const token = () => jwt(++issued, issued < 3 ? 0.3 : 1000)
-  const respond = init => init.headers.get('Authorization') === `Bearer ${jwt(3, 1000)}`
+  const issued = []
+  const token = () => issued[issued.push(jwt(issued.length, issued.length < 2 ? 0.3 : 1000)) - 1]
+  const respond = init => init.headers.get('Authorization') === `Bearer ${issued[2]}`
     ? ok({ fence: 1, lease: 1 })()
     : silent(init)
   const { client, each } = scripted(Array(4).fill(respond), { token })

@@ -99,7 +99,7 @@ async function openDevice(name, table) {
   const client = new RaftCluster({
     nodes: url,
     async fetch(target, { signal, ...init }) {
-      if (target.includes('wait=20000ms')) return fetch(target, { ...init, signal })
+      if (init.headers.get('Accept')?.includes('ndjson')) return fetch(target, { ...init, signal })
       if (await isLost()) return lose()
       const sent = fetch(target, init)
       sending.add(sent)

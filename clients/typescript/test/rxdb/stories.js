@@ -18,15 +18,19 @@ async function request(method, path, body) {
   return answer.json()
 }
 
-async function device(name, table = 'todos', prefix = 'ada/') {
+const databases = []
+
+async function device(name, table = 'todos', prefix = 'ada/', options = {}) {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
+  databases.push(database)
   const state = { todos, refused: [], targets: [], losesAnswers: 0 }
   const client = new RaftCluster({
     nodes: url,
     async fetch(target, init) {
       state.targets.push(target)
       if (state.isOffline) throw new Error('the device is offline')
+      if (init.method === 'POST' && state.gateway) return state.gateway()
       const { onUpload } = state
       const answer = await fetch(target, init)
       const hasWrites = init.method === 'POST' && JSON.parse(init.body).writes.length > 0
@@ -35,8 +39,9 @@ async function device(name, table = 'todos', prefix = 'ada/') {
       return answer
     },
   })
+  state.client = client
   const replicate = () => replicateRaftCluster({
-    client, collection: todos, table, prefix, retryTime: 50,
+    client, collection: todos, table, prefix, retryTime: 50, ...options,
     onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
   })
   state.start = () => {
@@ -253,5 +258,55 @@ assert.deepEqual(odd.refused, rejected.map(() => 'malformed:odd'))
 for (const id of rejected) await odd.replication.discard(id)
 await request('PUT', '/v1/tables/odd/rows/news', { title: 'news' })
 await allShow('.=odd ..=odd news=news', odd)
+
+// RxDB limits the number of open collections.
+for (const database of databases) await database.close()
+
+// Downloads continue while an upload is forbidden, hangs, or waits for space. A viewer uploads nothing.
+await request('PUT', '/v1/tables/full', { maxRows: 1 })
+const retitle = title => request('PUT', '/v1/tables/full/rows/ada/a', { title })
+await retitle('old')
+const names = ['forbidden', 'hanging', 'waiting']
+const [forbidden, hanging, waiting] = await Promise.all(names.map(name => device(name, 'full')))
+const viewer = await device('viewer', 'full', 'ada/', { readOnly: true })
+await viewer.replication.awaitInSync()
+forbidden.gateway = () => Response.json({ code: 'forbidden', outcome: 'not-applied' }, { status: 403 })
+hanging.gateway = () => new Promise(() => undefined)
+for (const { todos } of [forbidden, hanging, waiting, viewer]) await todos.insert({ id: 'b', title: 'mine' })
+await until(() => forbidden.refused.length + waiting.refused.length === 2)
+await retitle('new')
+await allShow('a=new b=mine', forbidden, hanging, waiting, viewer)
+await request('PUT', '/v1/tables/full', {})
+await until(async () => (await waiting.replication.refused()).length === 0)
+assert.deepEqual(await request('GET', '/v1/tables/full/rows/ada/b'), { title: 'mine' })
+assert.deepEqual([forbidden.refused, waiting.refused], [['forbidden:mine'], ['quota-exceeded:mine']])
+assert.deepEqual(viewer.targets.filter(target => target.endsWith('/uploads')), [])
+
+// A collection goes to no second prefix, neither at once nor in a later run, unless the app says so.
+const second = { client: waiting.client, collection: waiting.todos, table: 'full', prefix: 'bob/' }
+assert.throws(() => replicateRaftCluster(second), /belongs to full\/ada\//)
+await waiting.replication.cancel()
+const later = replicateRaftCluster(second)
+const failure = await new Promise(resolve => later.error$.subscribe(resolve))
+assert.match(failure.parameters.errors[0].message, /belongs to full\/ada\//)
+await later.cancel()
+const countOfBob = async () => (await request('GET', '/v1/tables/full/rows?prefix=bob/')).items.length
+assert.equal(await countOfBob(), 0)
+await replicateRaftCluster({ ...second, copyDocuments: true }).awaitInSync()
+assert.equal(await countOfBob(), 2)
+
+// A tab that does not lead sees and discards the refusals of the tab that does.
+const [leading, following] = await Promise.all([true, false].map(async autoStart => {
+  const database = await createRxDatabase({ name: `tab-${autoStart}`, storage: getRxStorageMemory() })
+  const { todos } = await database.addCollections({ todos: { schema } })
+  database.name = 'tabs'
+  const options = { ...second, collection: todos, table: 'absent', autoStart, onRefused() {} }
+  return replicateRaftCluster({ ...options, waitForLeadership: false })
+}))
+await leading.collection.insert({ id: 't', title: 'tab' })
+await until(async () => (await following.refused()).length > 0)
+assert.deepEqual((await following.refused()).map(({ refusal }) => refusal.code), ['table-absent'])
+await following.discard('t')
+assert.deepEqual(await leading.refused(), [])
 console.log('done')
 process.exit(0)

@@ -1,0 +1,143 @@
+// Who the client is, and what it tells the app, against scripted nodes.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { RaftCluster } from 'raftcluster'
+
+let issued = 0
+const jwt = (sub, iat = Date.now() / 1000) => `h.${btoa(JSON.stringify({ sub, iat, exp: iat + 3600, n: ++issued }))}.s`
+const subOf = token => JSON.parse(atob(token.split('.')[1])).sub
+const ok = () => Response.json({})
+const problem = (status, code, more) =>
+  Response.json({ status, code, detail: code, outcome: 'not-applied', retryable: false, ...more }, { status })
+const turn = () => new Promise(setImmediate)
+
+/** A client of the nodes a and b. `respond` gets the token of each request. */
+function open(respond, options) {
+  const [sent, probed, statuses] = [[], [], []]
+  async function fetch(target, { headers, signal }) {
+    const { hostname, pathname } = new URL(target)
+    if (pathname === '/readyz') return new Response(probed.push(hostname) && hostname === 'a' ? '[-]leader:' : 'ok')
+    const token = headers.get('Authorization').slice('Bearer '.length)
+    sent.push(subOf(token))
+    return respond(token, signal, hostname)
+  }
+  const onStatus = status => statuses.push(status)
+  const client = new RaftCluster({ nodes: ['http://a', 'http://b'], timeout: 100_000, fetch, onStatus, ...options })
+  return { client, sent, probed, statuses }
+}
+
+/** A feed's response, and the function that sends its next line. */
+function feed() {
+  let controller
+  const response = new Response(new ReadableStream({ start: started => controller = started }))
+  return { response, send: line => controller.enqueue(new TextEncoder().encode(`${JSON.stringify(line)}\n`)) }
+}
+
+test('each call is of the user that currentToken names', async () => {
+  let user = jwt('ada')
+  const { client, sent, statuses } = open(ok, { currentToken: () => user })
+  await client.kv.put('k', 'v')
+  user = null
+  await assert.rejects(client.kv.put('k', 'v'), { code: 'signed-out', outcome: 'not-applied' })
+  assert.equal(await client.token(), undefined)
+  user = jwt('bob')
+  await client.kv.put('k', 'v')
+  assert.deepEqual([sent, statuses], [['ada', 'bob'], ['online', 'signed-out', 'online']])
+})
+
+test('currentToken runs once at a time, and a call never takes an answer from before it began', async () => {
+  let [user, running] = ['ada', 0]
+  async function currentToken() {
+    const token = jwt(user)
+    assert.equal(++running, 1)
+    await turn().then(turn)
+    running--
+    return token
+  }
+  const { client } = open(ok, { currentToken })
+  const first = client.token()
+  await turn()
+  user = 'bob'
+  assert.deepEqual((await Promise.all([first, client.token(), client.token()])).map(subOf), ['ada', 'bob', 'bob'])
+})
+
+test('a cached token goes with forgetToken, or after a refusal for lack of rights', async () => {
+  let user = 'ada'
+  const respond = token => subOf(token) === user ? ok() : problem(403, 'forbidden')
+  const { client, sent } = open(respond, { token: () => jwt(user) })
+  await client.kv.put('k', 'v')
+  user = 'bob'
+  await client.kv.put('k', 'v')
+  user = 'eve'
+  client.forgetToken()
+  await client.kv.put('k', 'v')
+  assert.deepEqual(sent, ['ada', 'ada', 'bob', 'eve'])
+})
+
+test('a write is never retried as another user', async () => {
+  let user = jwt('ada')
+  const { client, sent } = open(() => Promise.reject(new TypeError(user = jwt('bob'))), { currentToken: () => user })
+  await assert.rejects(client.kv.put('k', 'v'), { code: 'outcome-unknown' })
+  assert.deepEqual(sent, ['ada'])
+})
+
+for (const next of [null, jwt('bob')]) {
+  test(`a feed shows nothing once ${next ? 'another user has signed in' : 'its user has signed out'}`, async () => {
+    let user = jwt('ada')
+    const { response, send } = feed()
+    const events = open(() => response, { currentToken: () => user }).client.follow()
+    send({ revision: 1, changes: [{ op: 'insert' }] })
+    await events.next()
+    user = next
+    send({ revision: 2, changes: [{ op: 'insert' }] })
+    await assert.rejects(events.next(), { code: 'signed-out' })
+  })
+}
+
+test('a feed tells that its callback fails, and that no node responds', async () => {
+  const [end, statuses] = [new AbortController(), []]
+  const token = () => statuses.length === 0 ? Promise.reject(new Error('down')) : jwt('ada')
+  const onStatus = status => statuses.push(status) === 2 && end.abort()
+  await open(() => Promise.reject(new TypeError()), { token, onStatus }).client.follow({ signal: end.signal }).next()
+  assert.deepEqual(statuses, ['no-token', 'offline'])
+})
+
+test('an idle feed probes no node until a notice says that its node has no leader', async () => {
+  const feeds = { a: feed(), b: feed() }
+  const { client, probed } = open((_, __, node) => feeds[node].response, { token: jwt('ada'), silenceTimeout: 100 })
+  const next = client.follow().next()
+  await new Promise(resolve => setTimeout(resolve, 300))
+  assert.deepEqual(probed, [])
+  feeds.a.send({ event: 'progress', revision: 1, noLeader: true })
+  feeds.b.send({ revision: 2, changes: [{ op: 'insert' }] })
+  assert.equal((await next).value.revision, 2)
+})
+
+for (const option of ['token', 'currentToken']) {
+  test(`${option} replaces a JWT from a cache at its exp, by the clock of the nodes`, async t => {
+    const nodeTime = () => Date.now() + 86_400_000
+    let time = Date.now()
+    t.mock.method(Date, 'now', () => time)
+    let cached = jwt('old', nodeTime() / 1000 - 3500)
+    const callback = ({ rejected }) => cached = rejected ? jwt('new', nodeTime() / 1000) : cached
+    const respond = () => Response.json({}, { headers: { Date: new Date(nodeTime()).toUTCString() } })
+    const { client } = open(respond, { [option]: callback })
+    await client.kv.put('k', 'v')
+    time += 102_000
+    assert.equal(subOf(await client.token()), 'new')
+  })
+}
+
+test('a clock that is ahead costs one more renewal', async () => {
+  let calls = 0
+  const { client } = open(ok, { token: () => jwt(++calls, Date.now() / 1000 - 86_400) })
+  assert.deepEqual([subOf(await client.token()), subOf(await client.token())], [2, 2])
+})
+
+test('a JWT whose key is unknown is replaced once', async () => {
+  const unknown = () => problem(503, 'not-caught-up', { detail: 'the JWT\'s key is unknown', retryable: true })
+  const token = ({ rejected }) => jwt(rejected ? 'new' : 'old')
+  const { client, sent } = open(jwt => subOf(jwt) === 'old' ? unknown() : ok(), { token })
+  await client.kv.get('k')
+  assert.deepEqual(sent, ['old', 'new'])
+})
