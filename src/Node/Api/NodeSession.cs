@@ -87,17 +87,15 @@ internal sealed class NodeSession(NodeServices node)
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="id">The lease.</param>
-    /// <param name="renews">Whether the lease is renewed first.</param>
-    public ValueTask ReportLeaseTimeAsync(RequestContext request, long id, bool renews) =>
+    public ValueTask ReportLeaseTimeAsync(RequestContext request, long id) =>
         LeaderPath.RunAsync(
             request,
             async (_, limit) =>
-                await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
+                await node.Leases.GetAsync(id, limit) switch
                 {
                     // Null tells LeaderPath that this node does not lead after all.
                     LeaseResponse.NotLeader => null,
                     LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
-                    LeaseResponse.NoSpace full => LeaseRequests.Reject(full),
                     _ => new Result.Rejected(LeaseChecks.Absent(id)),
                 }
         );

@@ -35,10 +35,22 @@ internal static class LeaseRequests
                     ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation))
             );
 
-    /// <summary>Renews a lease on the leader, and moves the deadline of its shared rows at all sites.</summary>
-    public static async ValueTask<LeaseResponse> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
+    /// <summary>
+    /// Renews leases on the leader with one confirmation, and moves the deadlines of their shared rows at all sites.
+    /// </summary>
+    public static async Task<LeaseResponse[]> RenewAsync(NodeServices node, long[] ids, CancellationToken cancellation)
     {
-        var response = await node.Leases.KeepAliveAsync(id, cancellation);
+        var responses = await node.Leases.KeepAliveAsync(ids, cancellation);
+        return await Task.WhenAll(ids.Select((id, at) => ShareRenewalAsync(node, id, responses[at], cancellation)));
+    }
+
+    private static async Task<LeaseResponse> ShareRenewalAsync(
+        NodeServices node,
+        long id,
+        LeaseResponse response,
+        CancellationToken cancellation
+    )
+    {
         // In a site, the renewal may write shared rows. After a restore or a restart, that must wait until the site
         // knows the origin for its stamps. If that takes too long, NotLeader has the request tried again.
         if (
@@ -69,14 +81,14 @@ internal static class LeaseRequests
     }
 
     /// <summary>The error for a keep-alive that can't be stored because the disk is full.</summary>
-    public static Result Reject(LeaseResponse.NoSpace full) =>
-        new Result.Rejected(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
+    private static Result.Rejected Reject(LeaseResponse.NoSpace full) =>
+        new(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 
     private static async ValueTask<Result?> KeepAliveOnLeaderAsync(
         RequestContext request,
         long id,
         CancellationToken cancellation
-    ) => KeepAliveResult(request, id, await RenewAsync(request.Node, id, cancellation));
+    ) => KeepAliveResult(request, id, (await RenewAsync(request.Node, [id], cancellation))[0]);
 
     private static Result? KeepAliveResult(RequestContext request, long id, LeaseResponse response)
     {

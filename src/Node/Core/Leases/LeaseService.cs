@@ -94,17 +94,22 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    public async ValueTask<LeaseResponse> KeepAliveAsync(long id, CancellationToken cancellation)
+    public async ValueTask<LeaseResponse> KeepAliveAsync(long id, CancellationToken cancellation) =>
+        (await KeepAliveAsync([id], cancellation).ConfigureAwait(false))[0];
+
+    /// <summary>Renews several leases with one confirmation, and returns a response for each.</summary>
+    public async ValueTask<LeaseResponse[]> KeepAliveAsync(long[] ids, CancellationToken cancellation)
     {
         var from = Now;
-        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
-        {
-            return new LeaseResponse.NotLeader();
-        }
-
+        var tenure = await WaitForReadIndexAsync(cancellation).ConfigureAwait(false);
         lock (_gate)
         {
-            if (!Leads(tenure))
+            return Array.ConvertAll(ids, Renew);
+        }
+
+        LeaseResponse Renew(long id)
+        {
+            if (tenure is null || !Leads(tenure))
             {
                 return new LeaseResponse.NotLeader();
             }
@@ -114,7 +119,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns a lease's remaining time, confirmed in the same way as by <see cref="KeepAliveAsync"/>.
+    /// Returns a lease's remaining time, confirmed in the same way as a renewal.
     /// </summary>
     public async ValueTask<LeaseResponse> GetAsync(long id, CancellationToken cancellation)
     {

@@ -38,8 +38,9 @@ internal sealed class EtcdMethods
             new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync())
         );
         var leases = new EtcdLeaseService(api, headers, proposals, reads);
-        AddLeases(leases);
-        var claims = new Claims(api, transactions, leases);
+        var renewals = new LeaseRenewals(api, headers, reads);
+        AddLeases(leases, renewals);
+        var claims = new Claims(api, transactions, leases, renewals);
         AddLocks(new LockService(claims, rows));
         AddElections(new ElectionService(api, headers, claims, ranges));
         AddMaintenance(new MaintenanceService(api, headers, proposals), new SnapshotService(api, headers));
@@ -75,11 +76,11 @@ internal sealed class EtcdMethods
         );
     }
 
-    private void AddLeases(EtcdLeaseService service)
+    private void AddLeases(EtcdLeaseService service, LeaseRenewals renewals)
     {
         AddWrite(EtcdLeaseService.Grant, "lease/grant", LeaseGrantRequest.Parser, service.GrantAsync);
         AddWrite(EtcdLeaseService.Revoke, "lease/revoke", LeaseRevokeRequest.Parser, service.RevokeAsync);
-        Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(service.KeepAliveAsync));
+        Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(renewals.KeepAliveAsync));
         Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.TimeToLiveAsync);
         Add("Lease/LeaseLeases", "lease/leases", LeaseLeasesRequest.Parser, service.ListAsync);
         // etcd's gateway serves these methods under kv/ too.

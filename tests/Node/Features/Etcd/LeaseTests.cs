@@ -72,6 +72,34 @@ public sealed class LeaseTests
         Assert.Equal((lease.ID, 60), await ReadAsync(stream));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Renewals_that_arrive_together_share_a_confirmation(bool atFollower)
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        var client = new EtcdClient(atFollower ? follower : leader);
+        long[] leases = [await GrantAsync(client, id: 0), 999, await GrantAsync(client, id: 0)];
+        long[] ids = [.. Enumerable.Range(0, 600).Select(at => leases[at % 3])];
+        await using var stream = await client.OpenAsync("Lease/LeaseKeepAlive");
+        var before = leader.Consensus.Confirmed;
+
+        await stream.SendAsync([
+            .. ids.SelectMany(id => GrpcFrames.Frame(new LeaseKeepAliveRequest { ID = id }.ToByteArray())),
+        ]);
+        stream.EndSending();
+
+        foreach (var id in ids)
+        {
+            Assert.Equal((id, id == 999 ? 0 : 60), await ReadAsync(stream));
+        }
+
+        Assert.Equal(EtcdStatus.Ok, await stream.EndAsync());
+        Assert.InRange(leader.Consensus.Confirmed - before, 1, 10);
+    }
+
     [Fact]
     public async Task Lease_of_another_cluster_cannot_be_renewed()
     {

@@ -261,6 +261,25 @@ public sealed class RoleTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Forbidden_renewal_ends_the_stream_after_the_earlier_responses()
+    {
+        await GiveAsync("app", (Kind.Write, "a", "b"));
+        var grant = new LeaseGrantRequest { TTL = 600 };
+        var own = (await _ann.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", grant)).ID;
+        var foreign = (await _root.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", grant)).ID;
+        await _root.CallAsync<PutResponse>("KV/Put", new PutRequest(Put("b")) { Lease = foreign });
+        await using var stream = await _ann.OpenAsync("Lease/LeaseKeepAlive");
+        long[] ids = [own, foreign, own];
+
+        await stream.SendAsync([
+            .. ids.SelectMany(id => GrpcFrames.Frame(new LeaseKeepAliveRequest { ID = id }.ToByteArray())),
+        ]);
+
+        Assert.Equal(own, (await stream.ReadAsync<LeaseKeepAliveResponse>()).ID);
+        Assert.Equal(EtcdStatus.PermissionDenied, await stream.EndAsync());
+    }
+
+    [Fact]
     public async Task A_lease_is_for_those_who_may_write_all_its_keys()
     {
         await GiveAsync("app", (Kind.Write, "a", "b"));

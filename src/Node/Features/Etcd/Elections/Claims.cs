@@ -20,7 +20,8 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="api">The node's services.</param>
 /// <param name="transactions">Writes rows.</param>
 /// <param name="leases">Creates leases for clients that supply none.</param>
-internal sealed class Claims(NodeServices api, TransactionService transactions, EtcdLeaseService leases)
+/// <param name="renewals">Keeps those leases alive.</param>
+internal sealed class Claims(NodeServices api, TransactionService transactions, EtcdLeaseService leases, LeaseRenewals renewals)
 {
     /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
     private const long ImplicitLeaseTtl = 60;
@@ -262,7 +263,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
                 && await Task.WhenAny(deletion, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != deletion
             )
             {
-                await leases.RenewAsync(call, new LeaseKeepAliveRequest { ID = claim.Lease });
+                await renewals.RenewAsync(call, [claim.Lease]);
             }
 
             await deletion;

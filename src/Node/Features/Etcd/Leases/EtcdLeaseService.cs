@@ -10,8 +10,8 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.Node.Features.Etcd.Leases;
 
 /// <summary>
-/// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so renewals and TTL queries go to
-/// it.
+/// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so TTL queries go to it.
+/// <see cref="LeaseRenewals"/> serves the renewals.
 /// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
@@ -25,11 +25,6 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     /// <summary>The method for forwarding a revocation to the leader.</summary>
     public static readonly LeaderMethod Revoke = new("Lease/LeaseRevoke", LeaseRevokeResponse.Parser);
 
-    private static readonly LeaderMethod _keepAlive = new(
-        "Lease/LeaseKeepAlive",
-        LeaseKeepAliveResponse.Parser,
-        IsRepeatable: true
-    );
     private static readonly LeaderMethod _timeToLive = new(
         "Lease/LeaseTimeToLive",
         LeaseTimeToLiveResponse.Parser,
@@ -141,77 +136,6 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
     }
 
-    /// <summary>Keeps leases alive, one message after the other, until the client ends the stream.</summary>
-    public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
-    {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
-        var period = TimeSpan.FromMilliseconds(500);
-        var timeWithoutLeader = TimeSpan.Zero;
-
-        // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
-        await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
-        try
-        {
-            return await RenewEachAsync(call, stream, end.Token);
-        }
-        catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
-        {
-            // The client has not left, so CheckLeader has ended the stream.
-            return EtcdStatus.NoLeader;
-        }
-
-        void CheckLeader(object? state)
-        {
-            timeWithoutLeader = api.Consensus.Leadership.Leader is null ? timeWithoutLeader + period : TimeSpan.Zero;
-            if (timeWithoutLeader >= EtcdLimits.MaxLeaderless)
-            {
-                end.Cancel();
-            }
-        }
-    }
-
-    private async ValueTask<EtcdStatus> RenewEachAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
-    {
-        while (true)
-        {
-            var (request, error) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, end);
-            if (request is null)
-            {
-                // Without an error, the client has ended the stream.
-                return error ?? EtcdStatus.Ok;
-            }
-
-            // A caller that exceeds its rate limit is slowed down rather than rejected.
-            await (call.Account?.PaceRenewalAsync(end) ?? Task.CompletedTask);
-            var reply = await RenewAsync(call, request);
-            if (reply.Message is not { } response)
-            {
-                return reply.Status;
-            }
-
-            await stream.WriteAsync(response);
-        }
-    }
-
-    /// <summary>Keeps one lease alive.</summary>
-    public ValueTask<Reply> RenewAsync(EtcdCall call, LeaseKeepAliveRequest request)
-    {
-        // A stream lasts long, so each renewal checks the token again. The caller is null if no token was needed.
-        if (!call.TryFindCurrentCaller(out var caller))
-        {
-            return new(EtcdStatus.InvalidToken);
-        }
-
-        call.Caller = caller;
-        if (caller?.Require(Capability.Leases) is not null)
-        {
-            return new(EtcdStatus.PermissionDenied);
-        }
-
-        // Each renewal is a request (step) with its own timeout. ForwardAs sets what a follower sends to the leader.
-        return call.StepAsync(step => RenewOnLeaderAsync(step.ForwardAs(_keepAlive, request), request.ID));
-    }
-
     /// <summary>Lists all leases, in the order in which they were made.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, LeaseLeasesRequest request)
     {
@@ -252,7 +176,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         }
 
         // This queries the leader, and leaves the lease's time or the rejection in call.Result.
-        await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
+        await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID);
 
         // A TTL of -1 tells the client that the lease does not exist.
         var response = new LeaseTimeToLiveResponse
@@ -281,32 +205,6 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
     private static bool IsAbsent(Result? result) => result is Result.Rejected { Problem.Code: ProblemCode.LeaseAbsent };
 
-    private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall call, long id)
-    {
-        if (await CheckAccessAsync(call, LeaseUse.Renew, id) is { } denied)
-        {
-            return denied;
-        }
-
-        // This renews the lease, and leaves its time or the rejection in call.Result.
-        await api.Session.ReportLeaseTimeAsync(call, id, renews: true);
-        if (call.Result is not Result.LeaseTime && !IsAbsent(call.Result))
-        {
-            return EtcdRejections.Of(call, call.Result);
-        }
-
-        // A TTL of 0 tells the client that the lease has ended.
-        var ttl = call.Result is Result.LeaseTime leaseTime ? Seconds(leaseTime.Ttl) : 0;
-        return Reply.Of(
-            new LeaseKeepAliveResponse
-            {
-                Header = Header(),
-                ID = id,
-                TTL = ttl,
-            }
-        );
-    }
-
     /// <summary>Adds the lease's keys in kv that the caller may see.</summary>
     /// <returns>The rejection if they exceed the memory budget; otherwise null.</returns>
     private static EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
@@ -330,7 +228,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
 
-    private static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);
+    /// <summary>A TTL in etcd's unit, rounded up.</summary>
+    public static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);
 
     /// <summary>
     /// Why the caller may not use a lease; null if it may. A caller that is limited to some rows must not keep alive or

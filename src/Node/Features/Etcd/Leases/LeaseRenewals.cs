@@ -1,0 +1,248 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+
+namespace RaftCluster.Node.Features.Etcd.Leases;
+
+/// <summary>
+/// etcd's <c>LeaseKeepAlive</c>. A client sends the renewals of all its leases on one stream. Those that have arrived
+/// form a batch, which needs one call to the leader and one confirmation by a majority. So the round trip between the
+/// nodes does not limit the number of a client's leases.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="reads">Waits until this node's rows are current.</param>
+internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdReads reads)
+{
+    /// <summary>The maximum number of renewals in a batch.</summary>
+    private const int MaxBatch = 4096;
+
+    /// <summary>How many single renewals a stream has in flight at a leader that knows no batches.</summary>
+    private const int MaxSingleCalls = 100;
+
+    private static readonly LeaderMethod _method = new(
+        "Lease/LeaseKeepAlive",
+        LeaseKeepAliveResponse.Parser,
+        IsRepeatable: true
+    );
+
+    /// <summary>Keeps leases alive until the client ends the stream. It responds in the order of the requests.</summary>
+    public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var period = TimeSpan.FromMilliseconds(500);
+        var timeWithoutLeader = TimeSpan.Zero;
+
+        // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
+        await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
+        try
+        {
+            return await (
+                call.IsForwarded ? ServeFollowerAsync(call, stream, end.Token) : ServeClientAsync(call, stream, end.Token)
+            );
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
+        {
+            // The client has not left, so CheckLeader has ended the stream.
+            return EtcdStatus.NoLeader;
+        }
+
+        void CheckLeader(object? state)
+        {
+            timeWithoutLeader = api.Consensus.Leadership.Leader is null ? timeWithoutLeader + period : TimeSpan.Zero;
+            if (timeWithoutLeader >= EtcdLimits.MaxLeaderless)
+            {
+                end.Cancel();
+            }
+        }
+    }
+
+    /// <summary>Renews leases in their order, up to the first one that is rejected.</summary>
+    /// <returns>The TTLs of at least the first lease, or why that one is rejected.</returns>
+    public ValueTask<Reply> RenewAsync(EtcdCall call, IReadOnlyList<long> ids)
+    {
+        // A stream lasts long, so each batch checks the token again. The caller is null if no token was needed.
+        if (!call.TryFindCurrentCaller(out var caller))
+        {
+            return new(EtcdStatus.InvalidToken);
+        }
+
+        call.Caller = caller;
+        if (caller?.Require(Capability.Leases) is not null)
+        {
+            return new(EtcdStatus.PermissionDenied);
+        }
+
+        // Each batch is a request (step) with its own timeout.
+        return call.StepAsync(step => RenewPermittedAsync(step, ids));
+    }
+
+    // Without a request and an error, the client has ended the stream.
+    private static async Task<(LeaseKeepAliveRequest? Request, EtcdStatus? Error)> ReadAsync(
+        EtcdCall call,
+        IEtcdStream stream,
+        CancellationToken stop
+    )
+    {
+        var (request, error) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, stop);
+        if (request is not null)
+        {
+            // A caller that exceeds its rate limit is slowed down rather than rejected.
+            await (call.Account?.PaceRenewalAsync(stop) ?? Task.CompletedTask);
+        }
+
+        return (request, error);
+    }
+
+    // A follower's message is a batch already, and gets one response.
+    private async Task<EtcdStatus> ServeFollowerAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
+    {
+        while (true)
+        {
+            var (request, error) = await ReadAsync(call, stream, end);
+            if (request is null)
+            {
+                return error ?? EtcdStatus.Ok;
+            }
+
+            // A caller has an account here only if no node has charged it, and must not evade its limit by batches.
+            var more = request.MoreIds.Take(call.Account is null ? MaxBatch - 1 : 0);
+            var reply = await RenewAsync(call, [request.ID, .. more]);
+            if (reply.Message is not { } response)
+            {
+                return reply.Status;
+            }
+
+            await stream.WriteAsync(response);
+        }
+    }
+
+    private async Task<EtcdStatus> ServeClientAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
+    {
+        using var reading = CancellationTokenSource.CreateLinkedTokenSource(end);
+        var next = ReadAsync(call, stream, reading.Token);
+        try
+        {
+            while (await next is (not null, _))
+            {
+                // Take what has arrived, and wait for nothing more.
+                var batch = new List<long>();
+                while (batch.Count < MaxBatch && next.IsCompletedSuccessfully && await next is ({ } request, _))
+                {
+                    batch.Add(request.ID);
+                    next = ReadAsync(call, stream, reading.Token);
+                }
+
+                if (await RespondAsync(call, stream, batch) is { } rejection)
+                {
+                    return rejection;
+                }
+            }
+
+            return (await next).Error ?? EtcdStatus.Ok;
+        }
+        finally
+        {
+            // The server can't end a call while a read of its request is open.
+            await reading.CancelAsync();
+            await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Renews a batch, and sends a response for each renewal.</summary>
+    /// <returns>The first rejection, which ends the stream; null if there is none.</returns>
+    private async Task<EtcdStatus?> RespondAsync(EtcdCall call, IEtcdStream stream, List<long> batch)
+    {
+        Reply[] replies = [await RenewAsync(call, batch)];
+        for (var done = 0; ; )
+        {
+            foreach (var reply in replies)
+            {
+                if (reply.Message is not LeaseKeepAliveResponse renewed)
+                {
+                    return reply.Status;
+                }
+
+                foreach (var ttl in renewed.MoreTtls.Prepend(renewed.TTL))
+                {
+                    await stream.WriteAsync(
+                        new LeaseKeepAliveResponse
+                        {
+                            Header = renewed.Header,
+                            ID = batch[done++],
+                            TTL = ttl,
+                        }
+                    );
+                }
+            }
+
+            if (done == batch.Count)
+            {
+                return null;
+            }
+
+            // The next lease is rejected, or the leader is of an earlier release and has read only the first id. Such
+            // a leader shares its confirmations among concurrent calls.
+            replies = await Task.WhenAll(
+                batch.Skip(done).Take(MaxSingleCalls).Select(id => RenewAsync(call, [id]).AsTask())
+            );
+        }
+    }
+
+    private async ValueTask<Reply> RenewPermittedAsync(EtcdCall step, IReadOnlyList<long> ids)
+    {
+        // A caller that is limited to some rows must not keep other rows alive through their lease. A lagging node may
+        // not have the rows of a lease yet, so it catches up first.
+        if (step.Caller is { HasScopesOrRoles: true } && await reads.ConfirmAsync(step) is { } unconfirmed)
+        {
+            return unconfirmed;
+        }
+
+        Problem? denied = null;
+        long[] permitted =
+        [
+            .. ids.TakeWhile(id => (denied = RequestAccess.CheckLeaseUse(step, LeaseUse.Renew, id)) is null),
+        ];
+        if (permitted is not [var first, .. var more])
+        {
+            return EtcdRejections.Of(denied!);
+        }
+
+        step.ForwardAs(_method, new LeaseKeepAliveRequest { ID = first, MoreIds = { more } });
+        return await LeaderCalls.RunOnLeaderAsync(step, () => RenewOnLeaderAsync(step, permitted));
+    }
+
+    private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall step, long[] ids)
+    {
+        var responses = await LeaseRequests.RenewAsync(api, ids, step.Deadline.Token);
+        if (responses.Any(static response => response is LeaseResponse.NotLeader))
+        {
+            return LeaderCalls.ForwardToLeader;
+        }
+
+        // A TTL of 0 tells the client that the lease has ended.
+        long[] ttls =
+        [
+            .. responses
+                .TakeWhile(static response => response is not LeaseResponse.NoSpace)
+                .Select(static response =>
+                    response is LeaseResponse.Alive alive ? EtcdLeaseService.Seconds(alive.Ttl) : 0
+                ),
+        ];
+        if (ttls is not [var first, .. var more])
+        {
+            return EtcdStatus.NoSpace;
+        }
+
+        return Reply.Of(
+            new LeaseKeepAliveResponse
+            {
+                Header = headers.At(api.Store.Applied.Revision),
+                ID = ids[0],
+                TTL = first,
+                MoreTtls = { more },
+            }
+        );
+    }
+}
