@@ -31,6 +31,18 @@ public enum Promotion : byte
 /// <param name="Promotion">How it becomes a voter. Voters have this too, in case they are demoted to learners.</param>
 public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion Promotion)
 {
+    /// <summary>The priority of a member whose priority was never set.</summary>
+    public const int DefaultPriority = 100;
+
+    /// <summary>The highest priority. The lowest is 0.</summary>
+    public const int MaxPriority = 1000;
+
+    /// <summary>The priority that was set for it; null if none was, so that its node may set its initial one.</summary>
+    public int? AssignedPriority { get; init; }
+
+    /// <summary>How much it is preferred as the leader.</summary>
+    public int Priority => AssignedPriority ?? DefaultPriority;
+
     /// <summary>Its name.</summary>
     public string Id => Member.Id;
 
@@ -99,6 +111,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>Whether some member has a DNS name, which older versions can't read.</summary>
     public bool HasNames => Members.Any(member => !Addresses.IsIp(member.Member));
+
+    /// <summary>Whether some member's priority was set, which older versions can't read.</summary>
+    public bool HasPriorities => Members.Any(member => member.AssignedPriority is not null);
 
     /// <summary>How many voters make a majority.</summary>
     public int Majority => (Members.Count(member => member.IsVoter) / 2) + 1;

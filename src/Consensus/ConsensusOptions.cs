@@ -52,6 +52,9 @@ public sealed record ConsensusOptions
     /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
     public TimeSpan PromotionAfter { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a voter of higher priority must be healthy before the leader hands over to it.</summary>
+    public TimeSpan HandOverAfter { get; init; } = TimeSpan.FromSeconds(5);
+
     /// <summary>
     /// The newest <see cref="EntryCodec.Format"/> that this node can apply, as it reports to the others. A format is
     /// not proposed until all members can apply it.

@@ -9,7 +9,7 @@ public abstract record MemberChange(string Id)
     /// <param name="Promotion">How it becomes a voter.</param>
     public sealed record Add(Member Member, Promotion Promotion) : MemberChange(Member.Id);
 
-    /// <summary>Changes a member's role, promotion or addresses. Null properties stay unchanged.</summary>
+    /// <summary>Changes a member's role, promotion, priority or addresses. Null properties stay unchanged.</summary>
     public sealed record Alter(string Id) : MemberChange(Id)
     {
         /// <summary>The base URL of its HTTP API.</summary>
@@ -23,6 +23,9 @@ public abstract record MemberChange(string Id)
 
         /// <summary>How it becomes a voter.</summary>
         public Promotion? Promotion { get; init; }
+
+        /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
+        public int? Priority { get; init; }
     }
 
     /// <summary>

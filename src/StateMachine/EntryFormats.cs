@@ -103,6 +103,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know a lease that records the token that created it.</summary>
     public const byte OfLeaseCreators = 6;
 
+    /// <summary>The oldest format whose readers know the priorities of members.</summary>
+    public const byte OfPriorities = 7;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

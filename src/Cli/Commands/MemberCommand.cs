@@ -8,6 +8,8 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl member</c>: lists and changes the cluster's members.</summary>
 internal static class MemberCommand
 {
+    private const int DefaultPriority = 100;
+
     private static readonly string[] _promotionModes = ["auto", "manual", "never"];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -133,17 +135,25 @@ internal static class MemberCommand
             Description = "Its share of the partitions: usually 100, and 0 for none.",
             HelpName = "number",
         };
-        var command = new Command("set", "Changes a member's zone or weight, by which tables are placed.")
+        var priority = new Option<int?>("--priority")
+        {
+            Description = "From 0 to 1000, usually 100. The healthy voter with the highest one leads.",
+            HelpName = "number",
+        };
+        var command = new Command("set", "Changes a member's priority, or its zone and weight for placed tables.")
         {
             id,
+            priority,
             zone,
             weight,
         };
         command.Validators.Add(result =>
         {
-            if (result.GetResult(zone) is null && result.GetResult(weight) is null)
+            // The priority and the placement are stored apart, so one request can't change both.
+            var setsPlacement = result.GetResult(zone) is not null || result.GetResult(weight) is not null;
+            if (setsPlacement == (result.GetResult(priority) is not null))
             {
-                result.AddError("State --zone, --weight or both.");
+                result.AddError("State --zone, --weight or both. Or state --priority alone.");
             }
         });
         command.SetAction(
@@ -155,6 +165,7 @@ internal static class MemberCommand
                         context.Parsed.GetRequiredValue(id),
                         new MemberChange
                         {
+                            Priority = context.Parsed.GetValue(priority),
                             Zone = context.Parsed.GetValue(zone),
                             Weight = context.Parsed.GetValue(weight),
                         },
@@ -387,13 +398,15 @@ internal static class MemberCommand
             .AddNumbers(isShort ? ["lag", "heard of"] : ["match", "lag", "last contact"])
             .AddColumns(hasPeer ? ["http", "peer"] : ["http"]);
         var isPlaced = info.Members.Any(member => member.Zone is not null || member.Weight is not null);
-        _ = table.AddColumns(isPlaced ? ["zone", "weight"] : []);
+        var hasPriorities = info.Members.Any(member => member.Priority is not (null or DefaultPriority));
+        _ = table.AddNumbers(hasPriorities ? ["priority"] : []).AddColumns(isPlaced ? ["zone", "weight"] : []);
         foreach (var member in info.Members)
         {
             var isLearner = member.Role == "learner";
             string[] promotion = isShort ? [] : [isLearner ? Markup.Escape(member.Promote ?? "-") : ""];
             string[] match = isShort ? [] : [Numbers.Format(member.MatchIndex)];
             string[] peer = hasPeer ? [Markup.Escape(member.Peer ?? "-")] : [];
+            string[] priority = hasPriorities ? [Numbers.Format(member.Priority)] : [];
             string[] placement = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Format(member.Weight)] : [];
             _ = table.AddRow([
                 Markup.Escape(member.Id),
@@ -404,6 +417,7 @@ internal static class MemberCommand
                 member.LastContactMs is { } ms ? Durations.Short(TimeSpan.FromMilliseconds(ms)) : "never",
                 Markup.Escape(member.Url?.GetLeftPart(UriPartial.Authority) ?? "-"),
                 .. peer,
+                .. priority,
                 .. placement,
             ]);
         }

@@ -71,7 +71,12 @@ internal static class NodeChecks
                 check,
                 node.Name,
                 $"{message}: too little, only writes that free space are accepted",
-                "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; "
+                (
+                    node.View.Status is { Role: "leader", Failover: "manual" }
+                        ? "Run 'raftctl leader transfer' if the other voters have space. "
+                        : ""
+                )
+                    + "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; "
                     + "writes then resume automatically."
             ),
             { Reserve: 0 } => new Finding(

@@ -32,7 +32,7 @@ public sealed class ClusterMembers
             cancellation
         );
 
-    /// <summary>Changes a member's addresses, its role, or how it is promoted.</summary>
+    /// <summary>Changes a member's addresses, its role, its priority, or how it is promoted.</summary>
     /// <param name="id">The member.</param>
     /// <param name="change">The properties to change.</param>
     /// <param name="cancellation">Cancels the call.</param>

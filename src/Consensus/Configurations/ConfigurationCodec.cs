@@ -10,10 +10,13 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
+    /// <summary>The newest format. It adds the members' priorities.</summary>
+    private const byte Format = 5;
+
     /// <summary>
-    /// The newest format. It adds the origin, a random number that a new cluster draws once; 0 means that it has none.
+    /// The format that adds the origin, a random number that a new cluster draws once; 0 means that it has none.
     /// </summary>
-    private const byte Format = 4;
+    private const byte FormatWithOrigin = 4;
 
     /// <summary>The format without an origin, in which members may have DNS names.</summary>
     private const byte FormatWithDnsNames = 3;
@@ -26,11 +29,15 @@ internal static class ConfigurationCodec
     /// <summary>The format without a state version.</summary>
     private const byte FormatWithoutStateVersion = 1;
 
+    /// <summary>Stands for a priority that was never set.</summary>
+    private const ushort NoPriority = ushort.MaxValue;
+
     public static byte[] Encode(ClusterConfiguration configuration)
     {
-        var bytes = new List<byte> { FormatOf(configuration) };
+        var format = FormatOf(configuration);
+        var bytes = new List<byte> { format };
         Add(bytes, configuration.StateVersion);
-        if (configuration.Origin != 0)
+        if (format >= FormatWithOrigin)
         {
             Span<byte> origin = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(origin, configuration.Origin);
@@ -45,6 +52,10 @@ internal static class ConfigurationCodec
             Add(bytes, member.Id);
             Add(bytes, Addresses.Format(member.Member.Url));
             Add(bytes, member.Member.Peer.ToString());
+            if (format == Format)
+            {
+                Add(bytes, member.AssignedPriority ?? NoPriority);
+            }
         }
 
         return [.. bytes];
@@ -66,11 +77,12 @@ internal static class ConfigurationCodec
         }
 
         var stateVersion = format == FormatWithoutStateVersion ? 0 : reader.UInt16();
-        var origin = format == Format ? unchecked((ulong)reader.Int64()) : 0;
+        var origin = format >= FormatWithOrigin ? unchecked((ulong)reader.Int64()) : 0;
         var members = new List<ConfiguredMember>();
         for (var left = reader.UInt16(); left > 0; left--)
         {
-            members.Add(ReadMember(ref reader));
+            var member = ReadMember(ref reader);
+            members.Add(format == Format ? member with { AssignedPriority = ReadPriority(ref reader) } : member);
         }
 
         // Reject trailing bytes, an impossible number of members, and duplicate names.
@@ -92,7 +104,8 @@ internal static class ConfigurationCodec
     private static byte FormatOf(ClusterConfiguration configuration) =>
         configuration switch
         {
-            { Origin: not 0 } => Format,
+            { HasPriorities: true } => Format,
+            { Origin: not 0 } => FormatWithOrigin,
             { HasNames: true } => FormatWithDnsNames,
             _ => FormatWithIpAddresses,
         };
@@ -121,6 +134,14 @@ internal static class ConfigurationCodec
 
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion);
     }
+
+    private static int? ReadPriority(ref FrameReader reader) =>
+        (int)reader.UInt16() switch
+        {
+            NoPriority => null,
+            <= ConfiguredMember.MaxPriority and var priority => priority,
+            var invalid => throw new InvalidDataException($"a configuration with a member of priority {invalid}"),
+        };
 
     private static void Add(List<byte> bytes, int number)
     {

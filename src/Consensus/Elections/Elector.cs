@@ -72,6 +72,9 @@ internal sealed partial class Elector(
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
+    /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
+    public Func<string, int>? PriorityOf { private get; init; }
+
     /// <summary>Why this node does not campaign, even on request; null when it may.</summary>
     public string? ReasonNotToCampaign => Locked(() => rules.ReasonNotToCampaign(View));
 
@@ -94,6 +97,7 @@ internal sealed partial class Elector(
                 Disk = disk(),
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
+                PriorityOf = PriorityOf,
                 LastLeader = contact.LastLeader,
                 LastContactAt = contact.LastContactAt,
             };
@@ -128,6 +132,9 @@ internal sealed partial class Elector(
         Locked(() => rules.IsCampaignRequested = isRequested);
         Evaluate();
     }
+
+    /// <summary>Records that this node is about to stop.</summary>
+    public void BeginStop() => Locked(() => rules.IsStopping = true);
 
     /// <summary>Records that the leader's process has certainly ended, so there is no timeout to wait for.</summary>
     public void LeaderGone(string leader)

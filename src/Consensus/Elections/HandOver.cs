@@ -37,6 +37,9 @@ internal sealed class HandOver(
     // For each successor, the object that waits for its log to catch up. An entry goes away with its member.
     private readonly ConditionalWeakTable<PeerMember, VoterMatches> _matches = [];
 
+    /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
+    public Func<string, int>? PriorityOf { private get; init; }
+
     /// <summary>Hands over to one node.</summary>
     /// <param name="id">Its id.</param>
     /// <param name="cancellation">Cancels the wait for an earlier transfer, and for the successor to catch up.</param>
@@ -66,7 +69,7 @@ internal sealed class HandOver(
         }
     }
 
-    /// <summary>Hands over to the voter with the longest log, or to the next one if that fails.</summary>
+    /// <summary>Hands over to the voter that is best suited, or to the next one if that fails.</summary>
     public async ValueTask<LeadershipResult> ToAnyAsync(CancellationToken cancellation)
     {
         using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
@@ -75,10 +78,14 @@ internal sealed class HandOver(
             var term = leaderTerm();
 
             // Unreachable voters come last, and are tried only so that the rejection lists them too.
-            var longestLogFirst = peers
+            var bestFirst = peers
                 .Where(peer => peer.IsRemote)
-                .OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1);
-            foreach (var successor in longestLogFirst)
+                .OrderByDescending(IsReachable)
+                .ThenByDescending(peer => log.LastIndex - peer.MatchIndex(term) <= options.CaughtUpWithin)
+                .ThenBy(peer => peer.DiskSpace is { IsLow: true })
+                .ThenByDescending(peer => PriorityOf?.Invoke(peer.Member.Id))
+                .ThenByDescending(peer => peer.MatchIndex(term));
+            foreach (var successor in bestFirst)
             {
                 if (!raft.LeadsWithCommit)
                 {

@@ -39,7 +39,7 @@ internal sealed partial class LeadershipChanges(
     private Task _drainedHandOver = Task.CompletedTask;
 
     /// <summary>
-    /// Hands the leadership over to the node <paramref name="to"/>, or if that is null to the one with the longest log.
+    /// Hands the leadership over to the node <paramref name="to"/>, or if that is null to the best voter.
     /// If the transfer fails, this node continues to lead.
     /// </summary>
     public async ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
@@ -169,6 +169,7 @@ internal sealed partial class LeadershipChanges(
     /// <summary>Hands the leadership over before this node stops, if there is another voter.</summary>
     public async ValueTask ResignAsync(CancellationToken cancellation)
     {
+        elector.BeginStop();
         if (peers.Voters.Length > 1)
         {
             await HandOverAsync(to: null, cancellation).ConfigureAwait(false);

@@ -124,7 +124,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
             IsDrained = storage.IsDrained,
             NeedsAllToBootstrap = options.NeedsAllToBootstrap,
         };
-        Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger);
+        Func<string, int>? priorityOf =
+            options.Failover == FailoverMode.Manual
+                ? null
+                : id => configurations.Newest(log).Configuration.Find(id)?.Priority ?? ConfiguredMember.DefaultPriority;
+        Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger)
+        {
+            PriorityOf = priorityOf,
+        };
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(
             raft,
@@ -135,7 +142,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
             () => persistent.LeaderTerm,
             options,
             time
-        );
+        )
+        {
+            PriorityOf = priorityOf,
+        };
         LeadershipChanges = new LeadershipChanges(
             options,
             persistent,
@@ -186,6 +196,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Membership,
             membershipRules,
             _feeds,
+            new AutomaticHandOver(options, membershipRules, persistent, log, peers, LeadershipChanges, () => Contact.Now, logger),
             leads: () => raft.LeadsWithCommit,
             options,
             time,

@@ -4,12 +4,14 @@ namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
 /// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds (the
-/// tasks that replicate the log to them) running, and promotes a learner that has been caught up for a while.
+/// tasks that replicate the log to them) running, promotes a learner that has been caught up for a while, and hands
+/// over to a voter that should lead.
 /// </summary>
 internal sealed partial class MembershipManager(
     MembershipChanges changes,
     MembershipRules rules,
     LearnerFeeds feeds,
+    AutomaticHandOver handOver,
     Func<bool> leads,
     ConsensusOptions options,
     TimeProvider time,
@@ -63,6 +65,7 @@ internal sealed partial class MembershipManager(
                     feeds.StartFeeds();
                     await InitializeVersionAsync().ConfigureAwait(false);
                     await PromoteAsync().ConfigureAwait(false);
+                    await handOver.CheckAsync(changes.View, _stopping.Token).ConfigureAwait(false);
                 }
                 else
                 {

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>How a leader sees one member.</summary>
@@ -147,7 +149,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
             (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
-            _ => throw new StateMachine.InvariantException($"no decision on {change}"),
+            _ => throw new InvariantException($"no decision on {change}"),
         };
     }
 
@@ -300,7 +302,10 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             },
             alter.Role ?? old.Role,
             alter.Promotion ?? (alter.Role == MemberRole.Learner && old.IsVoter ? Promotion.Manual : old.Promotion)
-        );
+        )
+        {
+            AssignedPriority = alter.Priority ?? old.AssignedPriority,
+        };
         if (altered == old)
         {
             return new MembershipDecision.Nothing();
@@ -312,6 +317,20 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         }
 
         var next = view.Current.With(altered);
+        if (next.HasPriorities && next.StateVersion < EntryFormats.OfPriorities)
+        {
+            // A new cluster must get its first version by DecideRaise, which also draws its origin.
+            if (
+                view.CommonStateVersion < EntryFormats.OfPriorities
+                || next.StateVersion == ClusterConfiguration.Undecided
+            )
+            {
+                return RejectTooOld(view, EntryFormats.OfPriorities);
+            }
+
+            next = next.WithStateVersion(EntryFormats.OfPriorities);
+        }
+
         // The voters stay the same, so no majority is affected.
         if (altered.IsVoter == old.IsVoter)
         {
@@ -349,7 +368,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         var voters = next.Voters.Select(voter => voter.Id).ToArray();
         var healthy = voters.Count(id => IsHealthy(view, id));
 #if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.CountRebuiltVoter))
+        if (Mutant.Is(PlacementMutants.CountRebuiltVoter))
         {
             healthy += voters.Count(id =>
                 Responds(view, id) && view.HealthOf(id) is { IsRecovering: true, Match: > 0 }

@@ -70,6 +70,9 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <summary>Whether the node leaves leading to the others, for maintenance.</summary>
     public bool IsDrained { get; set; }
 
+    /// <summary>Whether the node is stopping, so that its priority must not bring the leadership back.</summary>
+    public bool IsStopping { get; set; }
+
     /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
     public bool NeedsAllToBootstrap { get; init; }
 
@@ -83,13 +86,6 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// The time by which candidates are staggered: about the duration of an election among nearby nodes.
     /// </summary>
     public static TimeSpan SlotOf(TimeSpan timeout) => Min(timeout / 6, _maxSlot);
-
-    /// <summary>
-    /// A node's rank: how many voters campaign before it. These are the voters between the last leader and the node,
-    /// going round the list. With the voters a, b, c and the leader b, c has rank 0, a 1, and b 2.
-    /// </summary>
-    public static int RankOf(string node, string? leader, string[] voters) =>
-        (Array.IndexOf(voters, node) - Array.IndexOf(voters, leader) - 1 + voters.Length) % voters.Length;
 
     /// <summary>
     /// Decides the next step. The caller calls this after every event, and again after every step except a wait.
@@ -149,6 +145,12 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         if (ReasonNotToCampaign(view) is { } rejection)
         {
             return rejection;
+        }
+
+        var outranksLeader = view.LastLeader is { } leader && view.PriorityOf?.Invoke(self) > view.PriorityOf?.Invoke(leader);
+        if (IsStopping && outranksLeader)
+        {
+            return "is stopping";
         }
 
         if (view.Term != term)
@@ -241,16 +243,18 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         }
 
         var since = IsLeaderGone(view) ? _leaderGone!.Value.At : SilentSince(view) + timeout;
-        return since + (_slot * RankOf(self, LastLeader(view), view.Voters));
+        return since + (_slot * Rank(view));
     }
+
+    private int Rank(in NodeView view) => CampaignOrder.RankOf(self, LastLeader(view), view.Voters, view.PriorityOf);
 
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {
-        // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
+        // When a whole cluster starts, the voter of rank 0 need not wait for the timeout. It holds a roll call: a pre-vote
         // in which all voters must agree, because one that does not respond may be the leader.
         var neverKnewLeader = view.LastContactAt is null && _lastLed is null;
         var isDue = now >= dueAt;
-        var isRollCall = !isDue && view.Voters[0] == self && neverKnewLeader;
+        var isRollCall = !isDue && neverKnewLeader && Rank(view) == 0;
         var mayStart = isDue || (isRollCall && MayCampaign(view, now));
         if (!mayStart)
         {
@@ -367,7 +371,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             // No leader was heard meanwhile, so this node will try again. The first pause is half a slot for rank 0, a
             // whole one for rank 1, and so on. It doubles with each failure, up to the timeout. The random factor
             // separates two candidates that split the votes.
-            var first = _slot * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
+            var first = _slot * (1 + Rank(view)) / 2;
             var pause = Backoff.Of(retries: Math.Min(_lostPolls++, 10), first, max: timeout);
             _backOffUntil = now + (pause * (0.5 + random()));
         }

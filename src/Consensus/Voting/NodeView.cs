@@ -64,6 +64,9 @@ internal readonly record struct NodeView
     /// <summary>The names of the voters, in the order of the members.</summary>
     public required string[] Voters { get; init; }
 
+    /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
+    public Func<string, int>? PriorityOf { get; init; }
+
     /// <summary>The leader that it last heard from; null if there was none.</summary>
     public string? LastLeader { get; init; }
 

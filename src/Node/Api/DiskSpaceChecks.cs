@@ -41,7 +41,7 @@ internal static class DiskSpaceChecks
                 $"the disk of {local.Node}, which leads, "
                     + $"has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
                     + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
-                    + $"nothing was done: {Advice}",
+                    + $"nothing was done: {HandOverAdvice(node)}{Advice}",
                 full
             );
         }
@@ -95,6 +95,12 @@ internal static class DiskSpaceChecks
             [new FullDisk(full.Node, Folder: null, full.Free, Needed: null)]
         );
     }
+
+    // With automatic failover, the leader hands over by itself.
+    private static string HandOverAdvice(NodeServices node) =>
+        node.Options.Failover == FailoverMode.Manual
+            ? "let a voter with free space lead (raftctl leader transfer); or "
+            : "";
 
     /// <summary>
     /// This node's disk if it is low; otherwise the voters' disks that leave no majority with free space.

@@ -59,7 +59,32 @@ public sealed class ElectionRulesTests
     [InlineData("n3", "n4", 2)]
     [InlineData("n4", "n4", 3)]
     public void The_nodes_after_the_leader_stand_one_after_the_other(string self, string? leader, int rank) =>
-        Assert.Equal(rank, ElectionRules.RankOf(self, leader, ["n1", "n2", "n3", "n4"]));
+        Assert.Equal(rank, CampaignOrder.RankOf(self, leader, ["n1", "n2", "n3", "n4"]));
+
+    [Theory]
+    [InlineData(100, 100, 100, 600)]
+    [InlineData(0, 0, 0, 600)]
+    [InlineData(300, 200, 100, 600)]
+    [InlineData(100, 100, 200, 700)]
+    [InlineData(100, 0, 1, 800)]
+    public void Higher_priorities_stand_first_and_priority_0_last(int leader, int own, int other, int dueMs)
+    {
+        var view = _follower with { PriorityOf = id => id switch { "n1" => leader, "n2" => own, _ => other } };
+
+        var wait = Assert.IsType<Step.Wait>(Rules(FailoverMode.Automatic).Next(view, default));
+
+        Assert.Equal(TimeSpan.FromMilliseconds(dueMs), wait.For);
+    }
+
+    [Fact]
+    public void Stopping_node_does_not_take_the_lead_back_by_its_priority()
+    {
+        var rules = Rules(FailoverMode.Automatic);
+        rules.IsStopping = true;
+        var view = _follower with { PriorityOf = id => id == "n2" ? 200 : 100 };
+
+        Assert.Equal("is stopping", rules.AcceptTakeOver(5, view, default));
+    }
 
     [Fact]
     public void Order_counts_for_one_term_and_one_election_timeout()

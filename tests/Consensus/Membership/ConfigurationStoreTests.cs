@@ -41,6 +41,20 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
+    public void Priorities_are_stored_in_format_5()
+    {
+        var initial = ClusterConfiguration.Initial(Members.Of(3)).WithStateVersion(stateVersion: 7);
+        var configuration = initial
+            .With(initial.Members[0] with { AssignedPriority = 1000 })
+            .With(initial.Members[1] with { AssignedPriority = 0 });
+
+        var bytes = ConfigurationCodec.Encode(configuration);
+
+        Golden.Matches("configuration-5", bytes);
+        Assert.Equal(configuration, ConfigurationCodec.Decode(bytes));
+    }
+
+    [Fact]
     public void The_format_of_the_file_is_as_ever()
     {
         var disk = new SimulatedDisk();
@@ -60,7 +74,7 @@ public sealed class ConfigurationStoreTests
         }
 
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode([.. bytes, 0]));
-        bytes[0] = 5;
+        bytes[0] = 6;
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode(bytes));
     }
 

@@ -9,6 +9,8 @@ internal sealed class ModelCluster : ISimulatedCluster
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(600);
 
+    public static readonly TimeSpan HandOverAfter = Timeout * 2;
+
     private readonly PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();
     private readonly ModelNode[] _nodes;
     private long _order;
@@ -19,6 +21,7 @@ internal sealed class ModelCluster : ISimulatedCluster
         Network = new Network(nodes, Timeout, random);
         History.Note(Network.ToString());
         Names = [.. Enumerable.Range(0, nodes).Select(History.NameOf)];
+        Priorities = new int[nodes];
         _nodes = [.. StartState.Draw(nodes, random, History).Select((state, node) => new ModelNode(this, node, state))];
     }
 
@@ -32,6 +35,11 @@ internal sealed class ModelCluster : ISimulatedCluster
 
     public string[] Names { get; }
 
+    public int[] Priorities { get; private set; }
+
+    /// <summary>The node whose disk is low; null for none.</summary>
+    public int? LowDisk { get; private set; }
+
     public TimeSpan Now { get; private set; }
 
     public ISimulatedNode this[int node] => _nodes[node];
@@ -44,6 +52,38 @@ internal sealed class ModelCluster : ISimulatedCluster
         var cluster = new ModelCluster(nodes, isManual ? FailoverMode.Manual : FailoverMode.Automatic, random);
         var schedule = new Schedule(cluster, nodes, random, bound: 40);
         await (isManual ? schedule.RunHandOversAsync() : schedule.RunFaultsAsync());
+        return cluster.History;
+    }
+
+    /// <summary>
+    /// Runs a seed with unequal priorities, and perhaps a low disk. After the faults, the best voter must lead and stay.
+    /// </summary>
+    public static async Task<History> RunWithPrioritiesAsync(int seed)
+    {
+        var random = new Random(seed);
+        var nodes = random.GetItems<int>([3, 3, 4, 5], 1)[0];
+        var cluster = new ModelCluster(nodes, FailoverMode.Automatic, random)
+        {
+            Priorities = random.GetItems<int>([0, 100, 100, 200, 1000], nodes),
+            LowDisk = random.Next(2) == 0 ? random.Next(nodes) : null,
+        };
+        cluster.History.Note($"priorities {string.Join(' ', cluster.Priorities)}, low disk {cluster.LowDisk + 1}");
+        int[] all = [.. Enumerable.Range(0, nodes)];
+        var highest = all.Where(node => node != cluster.LowDisk).Max(node => cluster.Priorities[node]);
+        bool LeadsByRight(int node) =>
+            cluster[node].Leads && node != cluster.LowDisk && cluster.Priorities[node] == highest;
+
+        // The longest wait of a voter is 64 election timeouts, and it may pass twice.
+        var schedule = new Schedule(cluster, nodes, random, bound: 150);
+        await schedule.RunFaultsAsync();
+        await schedule.HealAsync(all);
+        await cluster.PassAsync(5);
+        await schedule.RequireAsync(() => all.Any(LeadsByRight), () => "no voter of the highest priority leads");
+        await cluster.PassAsync(5);
+        await schedule.RequireAsync(() => all.Any(LeadsByRight), () => "the best voter has lost the lead");
+        var term = all.Max(node => cluster[node].Term);
+        await cluster.PassAsync(20);
+        cluster.History.Require(all.Max(node => cluster[node].Term) == term, "the leadership does not come to rest");
         return cluster.History;
     }
 

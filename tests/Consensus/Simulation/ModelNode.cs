@@ -4,13 +4,16 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Tests.Consensus.Simulation;
 
 /// <summary>
-/// One process: the real <see cref="ElectionRules"/> around a small model of the library's vote and rounds, and of
-/// the recovery from a lost disk. A leader writes and reads once in each round, and sends its whole log.
+/// One process: the real <see cref="ElectionRules"/> and <see cref="HandOverRules"/> around a small model of the
+/// library's vote and rounds, and of the recovery from a lost disk. A leader writes and reads once in each round, and
+/// sends its whole log.
 /// </summary>
 internal sealed class ModelNode : ISimulatedNode
 {
     private readonly ModelCluster _cluster;
     private readonly ElectionRules _rules;
+    private readonly HandOverRules _handOvers = new(ModelCluster.HandOverAfter);
+    private readonly Dictionary<int, (long Term, TimeSpan At, long Match)> _acknowledged = [];
     private readonly TimeSpan _startedAt;
     private readonly List<Action> _held = [];
     private long _term;
@@ -99,6 +102,7 @@ internal sealed class ModelNode : ISimulatedNode
             KnowsLeader = _knowsLeader,
             Disk = _disk,
             Voters = _cluster.Names,
+            PriorityOf = id => _cluster.Priorities[History.NumberOf(id)],
             LastLeader = _lastLeader is { } leader ? _cluster.Names[leader] : null,
             LastContactAt = _heardAt,
         };
@@ -270,6 +274,13 @@ internal sealed class ModelNode : ISimulatedNode
             return;
         }
 
+        VoterView[] others = [.. Others.Select(ViewOf)];
+        if (_handOvers.ChooseSuccessor(term, ViewOf(Number) with { Match = _log.Length }, others, Now) is { } successor)
+        {
+            History.Note($"{_cluster.Names[Number]} hands over to {successor}");
+            HandOver(History.NumberOf(successor));
+        }
+
         _log = Now < _writesFrom ? _log : [.. _log, term];
         var (log, begun, before) = (_log, _cluster.Now, History.Committed);
         var (committed, provenAt, agreed, failed, nodes) = (Applied, _provenAt, 1, 0, _cluster.Names.Length);
@@ -287,6 +298,11 @@ internal sealed class ModelNode : ISimulatedNode
                         return;
                     }
 
+                    if (reply is { IsYes: true })
+                    {
+                        _acknowledged[follower] = (term, Now, log.Length);
+                    }
+
                     if (reply is { IsYes: true } && ++agreed == (nodes / 2) + 1)
                     {
                         _provenAt = begun;
@@ -301,6 +317,13 @@ internal sealed class ModelNode : ISimulatedNode
                 }
             );
         }
+    }
+
+    private VoterView ViewOf(int voter)
+    {
+        var last = _acknowledged.GetValueOrDefault(voter);
+        var isHealthy = last.Term == _term && Now - last.At <= ModelCluster.Timeout * 2;
+        return new(_cluster.Names[voter], _cluster.Priorities[voter], isHealthy, last.Match, voter == _cluster.LowDisk);
     }
 
     private Reply? Append(int leader, long term, long[] log, long committed, TimeSpan provenAt)

@@ -20,6 +20,15 @@ public sealed class SimulationTests
         }
     }
 
+    [Fact, Long]
+    public async Task Leadership_comes_to_rest_at_the_best_voter()
+    {
+        foreach (var seed in Seeds(300))
+        {
+            AssertKept(await ModelCluster.RunWithPrioritiesAsync(seed), seed);
+        }
+    }
+
     [Fact]
     public async Task Seed_replays_the_election_rules_exactly()
     {

@@ -205,6 +205,11 @@ internal static class ApiTour
             200,
             (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status
         );
+        node.Consensus.Shown = status =>
+            status with
+            {
+                Members = [.. status.Members.Select(member => member with { Configured = member.Configured with { AssignedPriority = 200 } })],
+            };
         node.Consensus.AnswerToChange = change =>
             change is MemberChange.Raise
                 ? new MembershipResponse.Rejected(MembershipRejection.MembersTooOld, "a member is too old")

@@ -55,7 +55,7 @@ internal static class ClusterRequests
             case MembershipResponse.NotLeader:
                 return null;
             case MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld }
-                when change is MemberChange.Raise:
+                when change is MemberChange.Raise or MemberChange.Alter { Priority: not null }:
                 // The state version can't be raised until an operator has upgraded the older members, so a client's
                 // retries would only delay this error.
                 return new Result.Rejected(ProblemOf(response) with { Retryable = false });

@@ -13,9 +13,9 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class MemberInput
 {
-    private static readonly string[] _fields = ["id", "url", "peer", "role", "promote", "zone", "weight"];
+    private static readonly string[] _fields = ["id", "url", "peer", "role", "promote", "priority", "zone", "weight"];
 
-    /// <summary>Reads the fields of a body. All except the weight must be strings.</summary>
+    /// <summary>Reads the fields of a body. All except the weight and the priority must be strings.</summary>
     public static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
     {
         fields = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -25,7 +25,7 @@ internal static class MemberInput
             var reader = new ObjectReader(json.RootElement, inTextOrder: true);
             var values = _fields.ToDictionary(
                 name => name,
-                name => name == "weight" ? reader.Optional(name)?.GetRawText() : reader.Text(name)
+                name => name is "weight" or "priority" ? reader.Optional(name)?.GetRawText() : reader.Text(name)
             );
             // This records an error for any unknown or duplicate field.
             reader.End();
@@ -63,6 +63,14 @@ internal static class MemberInput
                 fields.ContainsKey("zone") ? "zone" : "weight",
                 "a new member takes its zone and weight from its options --zone and --weight; PATCH changes "
                     + "them later"
+            );
+        }
+
+        if (fields.ContainsKey("priority"))
+        {
+            return Problem.Malformed(
+                "priority",
+                "a new member takes its priority from its option --priority; PATCH changes it later"
             );
         }
 
@@ -116,7 +124,7 @@ internal static class MemberInput
         {
             return Problem.Malformed(
                 "body",
-                "the body changes nothing: state url, peer, role, promote, zone or weight"
+                "the body changes nothing: state url, peer, role, promote, priority, zone or weight"
             );
         }
 
@@ -143,12 +151,18 @@ internal static class MemberInput
             return badRole;
         }
 
+        if (ReadNumber(fields, "priority", ConfiguredMember.MaxPriority, out var priority) is { } badPriority)
+        {
+            return badPriority;
+        }
+
         alteration = new MemberChange.Alter(id)
         {
             Url = url,
             Peer = peer,
             Role = role,
             Promotion = promotion,
+            Priority = priority,
         };
         return null;
     }
@@ -174,22 +188,32 @@ internal static class MemberInput
             return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
         }
 
-        if (fields.TryGetValue("weight", out var text))
+        if (ReadNumber(fields, "weight", MemberPlacement.MaxWeight, out weight) is { } badWeight)
         {
-            if (
-                !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                || number > MemberPlacement.MaxWeight
-            )
-            {
-                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlacement.MaxWeight}");
-            }
-
-            weight = number;
+            return badWeight;
         }
 
         return zone is null || NodeName.IsValid(zone)
             ? null
             : Problem.Malformed("zone", $"the zone '{zone}' is not a valid name: {NodeName.Form}");
+    }
+
+    /// <summary>Reads an integer from 0 to <paramref name="max"/>. The value is null if the body has none.</summary>
+    private static Problem? ReadNumber(Dictionary<string, string> fields, string name, int max, out int? value)
+    {
+        value = null;
+        if (!fields.TryGetValue(name, out var text))
+        {
+            return null;
+        }
+
+        if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) || number > max)
+        {
+            return Problem.Malformed(name, $"{name} is an integer from 0 to {max}");
+        }
+
+        value = number;
+        return null;
     }
 
     private static Problem? Require(Dictionary<string, string> fields, string name) =>

@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Core.Membership;
 /// <summary>
 /// Reports a node's new addresses to the cluster, if they differ from those in the membership, and retries until they
 /// are accepted. The leader knows only the old addresses, so it can't reach this node, which must call the other
-/// members' APIs. It also calls its own API, in case it is the leader itself.
+/// members' APIs. It also calls its own API, in case it is the leader itself. Then it sets the node's
+/// <see cref="InitialPriority"/>.
 /// </summary>
 internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
@@ -21,7 +22,11 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         _running = BackgroundTasks.RunAsync(
             "address announcement",
             OnFailure.Restart,
-            _ => RunAsync(options, consensus, time, log),
+            async stop =>
+            {
+                await RunAsync(options, consensus, time, log);
+                await InitialPriority.SetAsync(options, consensus, time, log, stop);
+            },
             _stopping.Token
         );
 

@@ -60,7 +60,11 @@ internal sealed record MemberBody(
     [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
     [Described("Its zone, for placed tables; absent until such a table is created or an operator sets it.")]
         string? Zone = null,
-    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null
+    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null,
+    [Described("From 0 to 1000. The healthy voter with the highest priority leads.")]
+        int Priority = ConfiguredMember.DefaultPriority,
+    [Described("Present once its priority was set. Its option --priority has no effect from then on.")]
+        bool? PriorityAssigned = null
 )
 {
     /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
@@ -73,7 +77,9 @@ internal sealed record MemberBody(
             status.Member.Peer.ToString(),
             status.MatchIndex,
             Lag: status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
-            (long?)status.LastContact?.TotalMilliseconds
+            (long?)status.LastContact?.TotalMilliseconds,
+            Priority: status.Configured.Priority,
+            PriorityAssigned: status.Configured.AssignedPriority is null ? null : true
         );
 
     /// <summary>Converts it to a member.</summary>
@@ -84,7 +90,11 @@ internal sealed record MemberBody(
         && Addresses.ReadPeer(Peer, out var peer) is null
         && MemberWords.Role(Role) is { } role
         && MemberWords.Promotion(Promote) is { } promotion
+        && Priority is >= 0 and <= ConfiguredMember.MaxPriority
             ? new ConfiguredMember(new Member(Id, url, peer), role, promotion)
+            {
+                AssignedPriority = PriorityAssigned is true ? Priority : null,
+            }
             : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
 }
 
@@ -121,8 +131,8 @@ internal static class MemberWords
         };
 }
 
-/// <summary>The body of a node's request to join, or to change its addresses.</summary>
-internal sealed record JoinBody(string? Id, string Url, string Peer, string? Promote);
+/// <summary>The body of a node's request to join, or to change its addresses or its priority.</summary>
+internal sealed record JoinBody(string? Id, string? Url, string? Peer, string? Promote, int? Priority = null);
 
 /// <summary>The fields of an error response that a calling node reads.</summary>
 internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable);

@@ -28,7 +28,7 @@ internal abstract record MembersReply
 
 /// <summary>
 /// A client for <c>/v1/members</c> on other nodes, with which this node joins, lists the members and changes its
-/// addresses.
+/// addresses and its priority.
 /// </summary>
 /// <param name="security">The certificates and tokens with which nodes authenticate each other.</param>
 /// <param name="known">The members that this node knows; none before it has joined.</param>
@@ -83,6 +83,16 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             url,
             $"/v1/members/{options.Node}",
             new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null),
+            token
+        );
+
+    /// <summary>Sets this node's priority to that of its options.</summary>
+    public Task<MembersReply> SetPriorityAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(
+            HttpMethod.Patch,
+            url,
+            $"/v1/members/{options.Node}",
+            new JoinBody(Id: null, Url: null, Peer: null, Promote: null, options.Priority),
             token
         );
 

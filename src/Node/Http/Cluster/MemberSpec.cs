@@ -39,6 +39,11 @@ internal static class MemberSpec
                 Optional("role", WordsOf<MemberRole>()),
                 Optional("promote", _promote),
                 Optional(
+                    "priority",
+                    Int.AtLeast(0),
+                    "Up to 1000. The healthy voter with the highest priority leads. It needs state version 7."
+                ),
+                Optional(
                     "zone",
                     Identifier,
                     "Its zone, for placed tables. Zone and weight change in a request of their own."
@@ -86,7 +91,7 @@ internal static class MemberSpec
         };
 
     public static EndpointSpec Alter() =>
-        new("alterMember", "Changes a member's addresses, role, promotion, zone or weight.")
+        new("alterMember", "Changes a member's addresses, role, promotion, priority, zone or weight.")
         {
             Parameters = [_id, .. RequestHeaders.OfLeader],
             Body = Body.Json(_alteredMember),

@@ -186,6 +186,14 @@ public sealed partial record NodeOptions
     public FailoverMode Failover { get; init; }
 
     [NumberOption(
+        "priority",
+        0,
+        ConfiguredMember.MaxPriority,
+        "this node's initial priority: the healthy voter with the highest one leads"
+    )]
+    public int Priority { get; init; } = ConfiguredMember.DefaultPriority;
+
+    [NumberOption(
         "state-version",
         ConsensusOptions.FirstVersion,
         EntryCodec.Format,

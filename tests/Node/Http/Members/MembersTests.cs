@@ -64,6 +64,29 @@ public sealed class MembersTests
         }
     }
 
+    [Theory]
+    [InlineData("0", 0)]
+    [InlineData("1000", 1000)]
+    [InlineData("1001", null)]
+    [InlineData("-1", null)]
+    [InlineData("1.5", null)]
+    [InlineData("\"high\"", null)]
+    public async Task Priority_is_an_integer_up_to_1000(string json, int? priority)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        MemberChange? asked = null;
+        node.Consensus.AnswerToChange = change =>
+        {
+            asked = change;
+            return new MembershipResponse.Done(ConfigurationAt.Initial([node.Self]), Changed: true);
+        };
+
+        var answer = await node.SendAsync("PATCH", "/v1/members/n1", $$"""{"priority":{{json}}}""");
+
+        Assert.Equal(priority is null ? (400, "priority") : (200, null), (answer.Status, answer.Field));
+        Assert.Equal(priority is null ? null : new MemberChange.Alter("n1") { Priority = priority }, asked);
+    }
+
     [Fact]
     public async Task A_new_member_is_asked_for_and_201_the_first_time_alone()
     {
