@@ -26,6 +26,12 @@ internal sealed class CommandContext(
     /// <summary>Whether the user specified <c>--timeout</c>.</summary>
     internal bool IsTimeoutSpecified => parsed.GetResult(globals.Timeout) is { Implicit: false };
 
+    /// <summary>
+    /// How long a node may take to report its state before it counts as unreachable. The default is short, so that one
+    /// silent node does not hold up the report on the others.
+    /// </summary>
+    internal TimeSpan QueryTimeout => TimeoutOr(TimeSpan.FromSeconds(2));
+
     internal CancellationToken Cancellation => cancellation;
 
     /// <summary>The idempotency key of the command's write; null if it has none yet.</summary>
@@ -39,6 +45,9 @@ internal sealed class CommandContext(
 
     /// <summary><see cref="Nodes"/> in the format of RAFT_ENDPOINTS.</summary>
     internal string Endpoints => string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
+
+    /// <summary>The timeout of a step: <c>--timeout</c> if the user specified it, and otherwise the step's own.</summary>
+    internal TimeSpan TimeoutOr(TimeSpan usual) => IsTimeoutSpecified ? Timeout : usual;
 
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>
     internal static Func<ParseResult, CancellationToken, Task<int>> Action(

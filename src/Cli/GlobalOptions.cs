@@ -12,6 +12,8 @@ internal sealed class GlobalOptions
     /// <summary>The default endpoints of <c>raftctl up</c>.</summary>
     private const string DefaultEndpoints = "http://127.0.0.1:8001,http://127.0.0.1:8002,http://127.0.0.1:8003";
 
+    private static readonly TimeSpan _minConnectTimeout = TimeSpan.FromSeconds(2);
+
     internal Option<string?> Endpoints { get; } =
         new("--endpoints", "-e")
         {
@@ -140,8 +142,21 @@ internal sealed class GlobalOptions
             Endpoints = endpoints,
         };
         // Only an explicit timeout interrupts a transfer that is making progress.
-        var isTimeoutSpecified = parsed.GetResult(Timeout) is { Implicit: false };
-        return isTimeoutSpecified ? options with { Patience = parsed.GetValue(Timeout) } : options;
+        return parsed.GetResult(Timeout) is { Implicit: false }
+            ? options with { Patience = parsed.GetValue(Timeout), ConnectTimeout = ConnectTimeout(parsed, endpoints.Length) }
+            : options;
+    }
+
+    /// <summary>
+    /// How long one attempt to connect may take. An explicit timeout is shared among the endpoints, so that a silent
+    /// one leaves time for the others. A single endpoint shares it with the leader's address.
+    /// </summary>
+    internal TimeSpan ConnectTimeout(ParseResult parsed, int endpoints)
+    {
+        var share = parsed.GetResult(Timeout) is { Implicit: false }
+            ? parsed.GetValue(Timeout) / Math.Max(2, endpoints)
+            : TimeSpan.Zero;
+        return share > _minConnectTimeout ? share : _minConnectTimeout;
     }
 
     /// <summary>

@@ -61,7 +61,7 @@ internal static class BundleCommand
                 {
                     var (nodes, examination) = await DoctorCommand.ExamineAsync(context, client);
                     var bundle = new Dictionary<string, string>(StringComparer.Ordinal);
-                    await GatherAsync(bundle, client, nodes, context.Parsed.GetValue(lines), context.Cancellation);
+                    await GatherAsync(bundle, client, nodes, context.Parsed.GetValue(lines), context.TimeoutOr(_timeLimit), context.Cancellation);
                     bundle["doctor.json"] = Text(DoctorCommand.ToLine(examination), CliJson.Readable.DoctorLine);
                     bundle["raftctl.txt"] = $"raftctl {Version}\n{Environment.Version}\n{Environment.OSVersion}\n";
                     var file =
@@ -93,6 +93,7 @@ internal static class BundleCommand
         RaftClusterClient client,
         IReadOnlyList<ExaminedNode> nodes,
         int lines,
+        TimeSpan timeLimit,
         CancellationToken cancellation
     )
     {
@@ -123,12 +124,12 @@ internal static class BundleCommand
             await AddFileAsync(
                 bundle,
                 $"{folder}/log.txt",
-                async () => Redaction.Of(await client.GetNodeLogAsync(node.View.Url, lines, _timeLimit, cancellation))
+                async () => Redaction.Of(await client.GetNodeLogAsync(node.View.Url, lines, timeLimit, cancellation))
             );
             await AddFileAsync(
                 bundle,
                 $"{folder}/readyz.txt",
-                async () => (await client.GetHealthAsync(node.View.Url, _timeLimit, cancellation)).Report
+                async () => (await client.GetHealthAsync(node.View.Url, timeLimit, cancellation)).Report
             );
         }
     }

@@ -9,9 +9,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class FailoverCommand
 {
-    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
-
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var to = new Option<string?>("--to")
@@ -28,7 +25,7 @@ internal static class FailoverCommand
                 {
                     var node =
                         context.Parsed.GetValue(to)
-                        ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation);
+                        ?? await BestCandidateAsync(context, client);
                     if (node is null)
                     {
                         return context.Fail(
@@ -54,13 +51,12 @@ internal static class FailoverCommand
     /// </summary>
     /// <returns>Null if no node responds that is neither drained nor being rebuilt.</returns>
     private static async Task<string?> BestCandidateAsync(
-        RaftClusterClient client,
-        IEnumerable<Uri> endpoints,
-        CancellationToken cancellation
+        CommandContext context,
+        RaftClusterClient client
     )
     {
         var views = await Task.WhenAll(
-            endpoints.Select(at => NodeView.QueryAsync(client, at, _timeLimit, cancellation))
+            context.Nodes.Select(at => NodeView.QueryAsync(client, at, context.QueryTimeout, context.Cancellation))
         );
         // If no node reported its status and one denied access, report the denial.
         if (

@@ -8,9 +8,6 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl status</c>: every member's own view, side by side.</summary>
 internal static class StatusCommand
 {
-    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
-
     /// <summary>
     /// The column count of the narrowest table, which omits the addresses. They are then printed below it.
     /// </summary>
@@ -32,9 +29,8 @@ internal static class StatusCommand
                 globals,
                 async (context, client) =>
                 {
-                    var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
                     var status = StatusReport.Of(
-                        await ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation)
+                        await ViewsAsync(client, context.Nodes, context.QueryTimeout, context.Cancellation)
                     );
                     return await ShowAsync(context, status, disk);
                 }

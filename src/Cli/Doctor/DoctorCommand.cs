@@ -8,9 +8,6 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl doctor</c>: checks a cluster for problems, and recommends what to do.</summary>
 internal static class DoctorCommand
 {
-    /// <summary>A node that does not report its status within this time counts as unreachable.</summary>
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
-
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var all = new Option<bool>("--all") { Description = "Also shows the checks that passed. --json always does." };
@@ -53,7 +50,7 @@ internal static class DoctorCommand
         RaftClusterClient client
     )
     {
-        var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
+        var timeLimit = context.QueryTimeout;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
         var nodes = new List<ExaminedNode>();
         // Query one at a time, because concurrent queries would slow each other down.

@@ -72,7 +72,7 @@ internal static class NodeChecks
                 node.Name,
                 $"{message}: too little, only writes that free space are accepted",
                 (
-                    node.View.Status is { Role: "leader", Failover: "manual" }
+                    node.View.Status is { Role: "leader" }
                         ? "Run 'raftctl leader transfer' if the other voters have space. "
                         : ""
                 )

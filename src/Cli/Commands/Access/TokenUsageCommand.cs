@@ -43,7 +43,7 @@ internal static class TokenUsageCommand
         {
             try
             {
-                var wait = context.IsTimeoutSpecified ? context.Timeout : _maxWait;
+                var wait = context.TimeoutOr(_maxWait);
                 var callers = await client.GetNodeCallersAsync(url, wait, context.Cancellation);
                 return new Reply(node, [.. callers.Select(caller => UsageLine.Of(node, caller))], Failure: null);
             }

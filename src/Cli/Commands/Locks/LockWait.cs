@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class LockWait
 {
-    // The delay before the first check, and also the timeout of each check.
+    // The delay before the first check, and also the default timeout of each check.
     private static readonly TimeSpan _firstCheck = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _maxCheckInterval = TimeSpan.FromSeconds(30);
 
@@ -38,7 +38,14 @@ internal static class LockWait
                 return await waiting;
             }
 
-            if (await UnreachableReasonAsync(context, client) is not { } why)
+            // A check may take long, and must not delay a lock that is granted meanwhile.
+            var check = UnreachableReasonAsync(context, client);
+            if (await Task.WhenAny(waiting, check) == waiting)
+            {
+                return await waiting;
+            }
+
+            if (await check is not { } why)
             {
                 lastReachedAt = time.GetTimestamp();
                 hasWarned = false;
@@ -71,13 +78,13 @@ internal static class LockWait
     /// <summary>Why no node can be reached; null when one can.</summary>
     private static async Task<string?> UnreachableReasonAsync(CommandContext context, RaftClusterClient client)
     {
-        var responses = await Task.WhenAll(
+        var checks = Task.WhenEach(
             context.Nodes.Select(async node =>
             {
                 try
                 {
                     // Not cancellable: on an interrupt the wait ends by itself, after leaving the queue.
-                    _ = await client.GetHealthAsync(node, _firstCheck, CancellationToken.None);
+                    _ = await client.GetHealthAsync(node, context.TimeoutOr(_firstCheck), CancellationToken.None);
                     return null;
                 }
                 catch (RaftClusterException failed)
@@ -86,6 +93,17 @@ internal static class LockWait
                 }
             })
         );
-        return responses.All(response => response is not null) ? string.Join("; ", responses) : null;
+        var reasons = new List<string>();
+        await foreach (var check in checks)
+        {
+            if (await check is not { } reason)
+            {
+                return null;
+            }
+
+            reasons.Add(reason);
+        }
+
+        return string.Join("; ", reasons.Order(StringComparer.Ordinal));
     }
 }

@@ -37,14 +37,12 @@ internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status
 /// </summary>
 internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, string? Leader)
 {
-    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
-
     private int Voters => Members.Count(member => member.IsVoter);
 
-    internal static async Task<ClusterSnapshot> TakeAsync(RaftClusterClient client, CancellationToken cancellation)
+    internal static async Task<ClusterSnapshot> TakeAsync(CommandContext context, RaftClusterClient client)
     {
-        var listed = (await client.Members.ListAsync(cancellation)).Members;
-        var members = await Task.WhenAll(listed.Select(member => InspectAsync(client, member, cancellation)));
+        var listed = (await client.Members.ListAsync(context.Cancellation)).Members;
+        var members = await Task.WhenAll(listed.Select(member => InspectAsync(context, client, member)));
         return new ClusterSnapshot([.. members], StatusReport.LeaderOf(members.Select(member => member.Status))?.Node);
     }
 
@@ -76,12 +74,12 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     }
 
     private static async Task<MemberSnapshot> InspectAsync(
+        CommandContext context,
         RaftClusterClient client,
-        ListedMember member,
-        CancellationToken cancellation
+        ListedMember member
     ) =>
         new(
             member,
-            member.Url is { } url ? (await NodeView.QueryAsync(client, url, _timeLimit, cancellation)).Status : null
+            member.Url is { } url ? (await NodeView.QueryAsync(client, url, context.QueryTimeout, context.Cancellation)).Status : null
         );
 }

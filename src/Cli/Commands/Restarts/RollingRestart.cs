@@ -34,7 +34,7 @@ internal sealed class RollingRestart(
 
     internal async Task<int> RunAsync(bool isConfirmed)
     {
-        var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
+        var snapshot = await ClusterSnapshot.TakeAsync(context, client);
         if (skip.FirstOrDefault(id => snapshot.Find(id) is null) is { } unknownId)
         {
             return context.Fail(ExitCodes.Usage, "usage", $"--skip {unknownId}: there is no member {unknownId}");
@@ -60,7 +60,7 @@ internal sealed class RollingRestart(
             {
                 await RestartAsync(next);
                 _done.Add(next);
-                snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
+                snapshot = await ClusterSnapshot.TakeAsync(context, client);
             }
         }
         catch (RestartStoppedException stopped)
@@ -118,7 +118,7 @@ internal sealed class RollingRestart(
         var startedAt = context.Terminal.Time.GetTimestamp();
         while (true)
         {
-            var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
+            var snapshot = await ClusterSnapshot.TakeAsync(context, client);
             if (snapshot.WhyNotRestartable(id) is not { } why)
             {
                 return snapshot;
@@ -218,7 +218,7 @@ internal sealed class RollingRestart(
     {
         try
         {
-            var found = (await ClusterSnapshot.TakeAsync(client, context.Cancellation)).Find(node.Id);
+            var found = (await ClusterSnapshot.TakeAsync(context, client)).Find(node.Id);
             if (found?.Status is not { Started: { } started } || started != node.Status!.Started)
             {
                 return false;
@@ -275,7 +275,7 @@ internal sealed class RollingRestart(
             string? trouble;
             try
             {
-                var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
+                var snapshot = await ClusterSnapshot.TakeAsync(context, client);
                 var node = snapshot.Find(id);
                 trouble = node switch
                 {

@@ -57,7 +57,7 @@ internal static class SiteCompareCommand
                         );
                     }
 
-                    var comparing = names.ConvertAll(site => CompareAsync(client, site, context.Cancellation));
+                    var comparing = names.ConvertAll(site => CompareAsync(client, site, context.TimeoutOr(_timeout), context.Cancellation));
                     var results = await new ProgressLine(terminal).WhileAsync(
                         Task.WhenAll(comparing),
                         () =>
@@ -130,6 +130,7 @@ internal static class SiteCompareCommand
     private static async Task<(string Line, int ExitCode)> CompareAsync(
         RaftClusterClient client,
         string name,
+        TimeSpan timeout,
         CancellationToken cancellation
     )
     {
@@ -159,7 +160,7 @@ internal static class SiteCompareCommand
             {
                 lastProgressAt = Stopwatch.GetTimestamp();
             }
-            else if (Stopwatch.GetElapsedTime(lastProgressAt) > _timeout)
+            else if (Stopwatch.GetElapsedTime(lastProgressAt) > timeout)
             {
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);
             }

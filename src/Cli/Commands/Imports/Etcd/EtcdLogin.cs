@@ -57,13 +57,13 @@ internal sealed record EtcdLogin
         };
 
     /// <summary>Creates an HTTP handler that connects with these certificates.</summary>
-    internal SocketsHttpHandler Handler()
+    internal SocketsHttpHandler Handler(TimeSpan connectTimeout)
     {
         var handler = new SocketsHttpHandler
         {
             // gRPC without TLS does not get through an HTTP proxy.
             UseProxy = false,
-            ConnectTimeout = TimeSpan.FromSeconds(2),
+            ConnectTimeout = connectTimeout,
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,
             KeepAlivePingDelay = TimeSpan.FromSeconds(5),

@@ -12,12 +12,14 @@ namespace RaftCluster.Cli;
 /// <param name="endpoints">Where the nodes are.</param>
 /// <param name="login">The credentials.</param>
 /// <param name="timeLimit">How long to keep retrying.</param>
+/// <param name="connectTimeout">How long one attempt to connect may take.</param>
 /// <param name="terminal">Provides the clock.</param>
 internal sealed class EtcdNodes(
     string name,
     ImmutableArray<Uri> endpoints,
     EtcdLogin login,
     TimeSpan timeLimit,
+    TimeSpan connectTimeout,
     Terminal terminal
 ) : IDisposable
 {
@@ -26,9 +28,6 @@ internal sealed class EtcdNodes(
     /// </summary>
     private const int MaxResponseLength = 64 << 20;
 
-    /// <summary>The deadline of one request. A write is applied within this time or not at all.</summary>
-    internal static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(10);
-
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     private readonly GrpcChannel?[] _channels = new GrpcChannel?[endpoints.Length];
@@ -36,6 +35,9 @@ internal sealed class EtcdNodes(
     private int _currentNode;
     private string? _token = login.Token;
     private long _lastWriteInDoubtAt;
+
+    /// <summary>The deadline of one request. A write is applied within this time or not at all.</summary>
+    private TimeSpan RequestTimeout => connectTimeout + TimeSpan.FromSeconds(8);
 
     /// <summary>The cluster's name in messages.</summary>
     internal string Name => name;
@@ -179,7 +181,7 @@ internal sealed class EtcdNodes(
                     endpoints[at],
                     new GrpcChannelOptions
                     {
-                        HttpHandler = login.Handler(),
+                        HttpHandler = login.Handler(connectTimeout),
                         DisposeHttpClient = true,
                         MaxReceiveMessageSize = MaxResponseLength,
                         MaxSendMessageSize = null,

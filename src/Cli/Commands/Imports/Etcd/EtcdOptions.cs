@@ -90,13 +90,15 @@ internal sealed class EtcdOptions
         EtcdPlan plan
     )
     {
-        var timeLimit = context.IsTimeoutSpecified ? context.Timeout : _defaultTimeout;
+        var timeLimit = context.TimeoutOr(_defaultTimeout);
         var clientOptions = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
+        var etcd = EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value;
         using var source = new EtcdNodes(
             "etcd",
-            EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value,
+            etcd,
             EtcdLogin.OfEnvironment(context.Terminal),
             timeLimit,
+            globals.ConnectTimeout(context.Parsed, etcd.Length),
             context.Terminal
         );
         using var target = new EtcdNodes(
@@ -104,6 +106,7 @@ internal sealed class EtcdOptions
             context.Nodes,
             EtcdLogin.Of(clientOptions),
             timeLimit,
+            clientOptions.ConnectTimeout,
             context.Terminal
         );
         return await new EtcdImport(context, client, source, target, plan, timeLimit).RunAsync();
