@@ -36,6 +36,21 @@ public sealed class MemberTests
     }
 
     [Fact]
+    public async Task Voter_that_is_given_the_highest_priority_takes_the_lead()
+    {
+        await using var stage = await Stage.OpenAsync();
+        var follower = stage.Follower.Id;
+        await stage.ShowAsync(stage.Follower, "members");
+        await stage.Page.GetByLabel("Voter", new() { Exact = true }).SelectOptionAsync(follower);
+        await stage.Page.GetByLabel("Priority", new() { Exact = true }).FillAsync("200");
+        await DoAsync(stage, "Set the priority …", "Set it");
+
+        await Assertions.Expect(stage.Page.Locator("tr.leader td[data-name=Priority]")).ToHaveTextAsync("200");
+        await Assertions.Expect(stage.Page.Locator("tr.leader th")).ToHaveTextAsync(follower);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task A_node_is_drained_and_undrained_and_an_alarm_reminds_of_it()
     {
         await using var stage = await Stage.OpenAsync();

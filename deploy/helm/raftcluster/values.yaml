@@ -17,6 +17,8 @@ replicas: 3
 initialReplicas: null
 # Members that you have removed while their pods did not run. The chart notices all other removals.
 removedMembers: []
+# The initial priorities of the pods in their order, from 0 to 1000: [200, 100, 0]. The highest healthy one leads.
+priorities: []
 
 storage:
   # Kubernetes does not let these change after the installation.

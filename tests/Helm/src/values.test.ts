@@ -50,6 +50,14 @@ test('nodes listen on IPv4, or on IPv6 if the options say so', async () => {
   assert.deepEqual([await listen({}), await listen({ listen: '::' })], ['0.0.0.0', '::'])
 })
 
+test('each pod finds its priority in the file with its name', async () => {
+  const objects = await template({ ...ownSecrets, priorities: [200, 0] })
+  const files = find(objects, 'ConfigMap', 'raftcluster-priorities').data
+  assert.deepEqual(
+    [0, 1, 2, 8].map(pod => files?.[`raftcluster-${pod}.json`]), ['{"priority":200}', '{"priority":0}', '{}', '{}'])
+  assert.equal(variable(find(objects, 'StatefulSet'), 'RAFT_CONFIG'), '/etc/raftcluster/priorities/$(RAFT_NODE).json')
+})
+
 test('with existing secrets, two renderings are equal and have no secret', async () => {
   const objects = await template(ownSecrets)
   assert.deepEqual(await template(ownSecrets), objects)

@@ -21,6 +21,8 @@
     {{- fail (printf "options.%s is the chart's to set. See values.yaml for the value that controls it." $option) }}
   {{- else if eq $option "tls-client-required" }}
     {{- fail "options.tls-client-required would reject the probes, which have no certificate." }}
+  {{- else if eq $option "priority" }}
+    {{- fail "options.priority would be the same on every node. Set priorities instead." }}
   {{- else if eq $option "rebuild" }}
     {{- fail "options.rebuild would rebuild every node at every start. Delete one node's volume claim and pod instead." }}
   {{- else if not (has $option $known) }}

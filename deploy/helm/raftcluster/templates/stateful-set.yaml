@@ -30,6 +30,9 @@ spec:
         {{- end }}
       annotations:
         checksum/config: {{ include "raftcluster.variables" . | sha256sum | quote }}
+        {{- with .Values.priorities }}
+        checksum/priorities: {{ toJson . | sha256sum | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -89,6 +92,10 @@ spec:
             - name: RAFT_MEMBERS
               value: {{ join "," $members }}
             - { name: RAFT_FIRST_START, value: all }
+            {{- end }}
+            {{- if .Values.priorities }}
+            - name: RAFT_CONFIG
+              value: /etc/raftcluster/priorities/$(RAFT_NODE).json
             {{- end }}
             {{- if .Values.tls.enabled }}
             - { name: RAFT_TLS_CERT, value: /etc/raftcluster/tls/tls.crt }
@@ -158,6 +165,9 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
+            {{- if .Values.priorities }}
+            - { name: priorities, mountPath: /etc/raftcluster/priorities, readOnly: true }
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - { name: tls, mountPath: /etc/raftcluster/tls, readOnly: true }
             {{- end }}
@@ -175,6 +185,9 @@ spec:
             {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
+        {{- if .Values.priorities }}
+        - { name: priorities, configMap: { name: {{ $name }}-priorities } }
+        {{- end }}
         {{- if .Values.tls.enabled }}
         - { name: tls, secret: { secretName: {{ include "raftcluster.tlsSecret" . | quote }} } }
         {{- end }}

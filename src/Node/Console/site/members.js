@@ -10,7 +10,7 @@ import { head } from './parts.js';
 import { quoted } from './shell.js';
 import { follow, look, state } from './watch.js';
 
-const COLUMNS = ['Member', 'Role', 'State', 'Behind the leader', 'Last heard', 'HTTP', 'Peer', ''];
+const COLUMNS = ['Member', 'Role', 'Priority', 'State', 'Behind the leader', 'Last heard', 'HTTP', 'Peer', ''];
 
 export const title = 'Members';
 
@@ -32,6 +32,8 @@ export function mount(root) {
       ['never', 'never: a read replica'],
     ].map(([value, text]) => h('option', { value }, text)),
   );
+  const preferred = h('select', { id: 'priority-member', required: true });
+  const priority = h('input', { id: 'priority', type: 'number', min: 0, max: 1000, value: 100, required: true });
   root.append(
     head(title, 'The nodes of this cluster. Each action asks for confirmation.'),
     said,
@@ -57,6 +59,25 @@ export function mount(root) {
         ),
       ),
       duty,
+    ),
+    h(
+      'section',
+      { class: 'panel' },
+      h('h2', {}, 'Choose who leads'),
+      h('p', { class: 'hint' }, 'The healthy voter with the highest priority leads. With 0, it leads only if it must.'),
+      h(
+        'form',
+        {
+          class: 'controls',
+          onsubmit: event => {
+            event.preventDefault();
+            perform(setPriority(preferred.value, priority.valueAsNumber));
+          },
+        },
+        field('Voter', preferred),
+        field('Priority', priority),
+        h('div', { class: 'buttons' }, h('button', { type: 'submit' }, 'Set the priority …')),
+      ),
     ),
     h(
       'section',
@@ -152,6 +173,12 @@ export function mount(root) {
         ),
       );
       body.querySelector(`[data-act="${CSS.escape(held ?? '')}"]`)?.focus();
+      const chosen = preferred.value;
+      preferred.replaceChildren(
+        ...nodes
+          .filter(node => node.role !== 'learner')
+          .map(node => new Option(node.id, node.id, false, node.id === chosen)),
+      );
       duty.replaceChildren(
         ...(leader
           ? [
@@ -239,6 +266,7 @@ const toldOf = (node, member) => [
     (member && member.promote !== 'auto' && node.role === 'learner'
       ? `, promoted ${member.promote === 'never' ? 'never' : 'by hand'}`
       : ''),
+  String(member?.priority ?? '–'),
   `${node.state}${node.view?.drained ? ', drained' : ''}${node.view?.rebuilding ? ', being rebuilt' : ''}`,
   node.isLeader ? 'it leads' : node.link && node.view ? entries(node.link.lag) : '–',
   node.isLeader
@@ -280,7 +308,7 @@ function actsOf(node, leader, member) {
       title: `Let ${id} lead again?`,
       yes: 'End draining',
       run: `raftctl node undrain ${id}`,
-      says: [`${id} may stand for election again. The current leader stays.`],
+      says: [`${id} may stand for election again. The current leader stays, unless its priority is lower.`],
       does: () => post('POST', '/v1/cluster/undrain', { node: id }),
       done: `${id} is no longer drained.`,
     });
@@ -313,12 +341,26 @@ function handOver(leader, node) {
     yes: 'Hand over',
     run: `raftctl leader transfer${node ? ` ${node.id}` : ''}`,
     says: [
-      `${leader.id} stops taking writes, waits until ${node?.id ?? 'the follower that lacks least'} has ` +
+      `${leader.id} stops taking writes, waits until ${node?.id ?? 'the best follower'} has ` +
         `everything, and lets it be elected.`,
       'Writes wait for some milliseconds meanwhile; none is lost. If it fails, the old leader stays.',
     ],
     does: () => post('POST', '/v1/cluster/leader?wait=10s', node ? { to: node.id } : {}),
     saysDone: answer => `${answer.leader?.id ?? 'Another node'} leads now, in term ${number(answer.term)}.`,
+  };
+}
+
+function setPriority(id, priority) {
+  return {
+    title: `Give ${id} the priority ${priority}?`,
+    yes: 'Set it',
+    run: `raftctl member set ${id} --priority ${priority}`,
+    says: [
+      'If a healthy voter then has a higher priority than the leader, the leader hands over to it within seconds.',
+      'The first priority raises the state version to 7. Earlier releases can’t run in this cluster afterwards.',
+    ],
+    does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { priority }),
+    done: `${id} has the priority ${priority}.`,
   };
 }
 
