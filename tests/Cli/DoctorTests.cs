@@ -116,7 +116,7 @@ public sealed class DoctorTests
 
         Assert.Equal(2, await people.RunAsync("doctor"));
         Assert.Contains("only writes that free space are accepted", people.Out, StringComparison.Ordinal);
-        Assert.Contains("→ Give the disk more space", people.Out, StringComparison.Ordinal);
+        Assert.Contains("→ Run 'raftctl leader transfer'", people.Out, StringComparison.Ordinal);
 
         Assert.Equal(2, await programs.RunAsync("doctor", "--json"));
         using var said = JsonDocument.Parse(programs.Out);
