@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
@@ -50,8 +52,26 @@ internal sealed class Direction
     private Weather _now;
     private long _affected;
 
+    // The timestamp until which earlier bytes occupy a path with a rate limit.
+    private long _busyUntil;
+
     /// <summary>How often something was held, delayed or slowed so far.</summary>
     public long Affected => Interlocked.Read(ref _affected);
+
+    /// <summary>
+    /// How many bytes a connection may send in one turn. With a rate limit that is what passes in 20 ms, so that a
+    /// small message on another connection does not wait for a large one.
+    /// </summary>
+    public int BytesATurn
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _now.BytesASecond > 0 ? Math.Max(1, _now.BytesASecond / 50) : int.MaxValue;
+            }
+        }
+    }
 
     /// <summary>Adds network conditions.</summary>
     public void Add(Weather weather) => Change(() => _weathers.Add(weather));
@@ -75,28 +95,33 @@ internal sealed class Direction
         }
     }
 
-    /// <summary>The transit time of some bytes, in milliseconds.</summary>
+    /// <summary>Puts some bytes on the path. All connections share its rate.</summary>
     /// <param name="bytes">How many.</param>
     /// <param name="chance">The source of its random choices.</param>
-    public int Travel(int bytes, Random chance)
+    /// <returns>The timestamps at which the path begins to carry them, and at which they arrive.</returns>
+    public (long Leaves, long Arrives) Send(int bytes, Random chance)
     {
-        Weather now;
         lock (_lock)
         {
-            now = _now;
-        }
+            var leaves = Stopwatch.GetTimestamp();
+            var sent = leaves;
+            if (_now.BytesASecond > 0)
+            {
+                leaves = Math.Max(leaves, _busyUntil);
+                sent = _busyUntil = leaves + (Stopwatch.Frequency * bytes / _now.BytesASecond);
+            }
 
-        var travel =
-            now.Delay
-            + (now.Jitter > 0 ? chance.Next(now.Jitter) : 0)
-            + (now.Loss > 0 && chance.Next(1_000) < now.Loss ? chance.Next(LeastResend, MostResend) : 0)
-            + (now.BytesASecond > 0 ? (int)(1_000L * bytes / now.BytesASecond) : 0);
-        if (travel > 0)
-        {
-            Interlocked.Increment(ref _affected);
-        }
+            var delayMs =
+                _now.Delay
+                + (_now.Jitter > 0 ? chance.Next(_now.Jitter) : 0)
+                + (_now.Loss > 0 && chance.Next(1_000) < _now.Loss ? chance.Next(LeastResend, MostResend) : 0);
+            if (delayMs > 0 || _now.BytesASecond > 0)
+            {
+                Interlocked.Increment(ref _affected);
+            }
 
-        return travel;
+            return (leaves, sent + (delayMs * Stopwatch.Frequency / 1_000));
+        }
     }
 
     private void Change(Action change)

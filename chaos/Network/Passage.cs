@@ -128,11 +128,12 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         var (buffer, chance) = (new byte[ChunkBytes], new Random());
         try
         {
-            while (await from.ReceiveAsync(buffer, _end.Token) is var read and > 0)
+            while (await from.ReceiveAsync(buffer.AsMemory(0, Math.Min(ChunkBytes, way.BytesATurn)), _end.Token) is var read and > 0)
             {
                 Interlocked.Add(ref _heldBytes, way == there && Held() is { IsCompleted: false } ? read : 0);
-                var due = Stopwatch.GetTimestamp() + (way.Travel(read, chance) * Stopwatch.Frequency / 1_000);
-                await chunks.WriteAsync((buffer[..read], due), _end.Token);
+                var (leaves, arrives) = way.Send(read, chance);
+                await chunks.WriteAsync((buffer[..read], arrives), _end.Token);
+                await WaitUntilAsync(leaves);
             }
         }
         catch (Exception over) when (over is SocketException or OperationCanceledException or ObjectDisposedException)
@@ -149,12 +150,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     {
         await foreach (var (bytes, due) in chunks.ReadAllAsync(_end.Token))
         {
-            // Loop, because a timer may fire a few milliseconds early.
-            while (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), due) is { Ticks: > 0 } left)
-            {
-                await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)), _end.Token);
-            }
-
+            await WaitUntilAsync(due);
             await way.OpenAsync(_end.Token);
             if (way == there && Held() is { } held)
             {
@@ -173,6 +169,15 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         {
             await last.WaitAsync(_end.Token);
             await Task.Delay(_toBeRead, _end.Token);
+        }
+    }
+
+    private async Task WaitUntilAsync(long timestamp)
+    {
+        // Loop, because a timer may fire a few milliseconds early.
+        while (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), timestamp) is { Ticks: > 0 } left)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)), _end.Token);
         }
     }
 

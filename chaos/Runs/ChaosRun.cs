@@ -106,6 +106,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 : new DoorNetwork(MemberAddress.Make(count));
         try
         {
+            await Distance.ApplyAsync(network, options.Links);
             return await CreateAsync(options, record, faults, program, network, stop);
         }
         catch
@@ -301,7 +302,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         NodeNetwork network
     )
     {
-        var needsShim = faults.Any(fault => fault.NeedsShim);
+        var needsShim = options.Links != Distance.Near || faults.Any(fault => fault.NeedsShim);
         var library = needsShim ? await NodeShim.BuildAsync(options.Folder) : null;
         var environments = new Dictionary<string, IReadOnlyDictionary<string, string>>();
         foreach (var member in network.Members)

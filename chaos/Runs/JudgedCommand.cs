@@ -2,6 +2,7 @@ using System.CommandLine;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.Network;
 using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
@@ -87,7 +88,8 @@ internal sealed class JudgedCommand(
         {
             Description = "The node's program, when it is not this working copy's.",
         };
-        var command = new Command(name, description) { nodes, time, faults, mutants, seed, folder, program };
+        var links = Distance.Option();
+        var command = new Command(name, description) { nodes, time, faults, links, mutants, seed, folder, program };
         command.SetAction(
             (parsed, stop) =>
                 RunAsync(
@@ -98,6 +100,7 @@ internal sealed class JudgedCommand(
                         Time = RunCommand.Time(parsed.GetValue(time)!)!.Value,
                         Seed = parsed.GetValue(seed),
                         Faults = parsed.GetValue(nodes) == 1 ? "none" : parsed.GetValue(faults)!,
+                        Links = parsed.GetRequiredValue(links),
                         Folder = Path.Combine(
                             Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath()),
                             $"raftcluster-chaos-{name}-{Environment.ProcessId}"

@@ -93,6 +93,7 @@ internal static partial class RunCommand
             DefaultValueFactory = _ => Proxies,
         };
         network.AcceptOnlyFromAmong(Proxies, Namespaces);
+        var links = Distance.Option();
         var folder = new Option<string?>("--folder")
         {
             Description = "A new folder for history, logs and report; by default one in the system's folder for such.",
@@ -122,6 +123,7 @@ internal static partial class RunCommand
             placed,
             slow,
             network,
+            links,
             folder,
             program,
             mutant,
@@ -141,6 +143,7 @@ internal static partial class RunCommand
                     Placed = parsed.GetValue(placed),
                     Slow = parsed.GetValue(slow),
                     Network = parsed.GetValue(network) == Namespaces ? NetworkKind.Namespaces : NetworkKind.Proxies,
+                    Links = parsed.GetRequiredValue(links),
                     Folder = Path.GetFullPath(parsed.GetValue(folder) ?? NewFolder()),
                     Program = parsed.GetValue(program),
                     Mutant = parsed.GetValue(mutant),

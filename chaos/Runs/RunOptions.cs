@@ -37,6 +37,9 @@ internal sealed record RunOptions
     /// <summary>What the network between nodes is made of.</summary>
     public NetworkKind Network { get; init; }
 
+    /// <summary>How far apart the nodes are: a name that <see cref="Distance"/> knows.</summary>
+    public string Links { get; init; } = Distance.Near;
+
     /// <summary>Where everything goes: a new folder.</summary>
     public required string Folder { get; init; }
 
@@ -58,6 +61,7 @@ internal sealed record RunOptions
                 + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}"
                 + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
                 + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"
+                + $"{(Links == Distance.Near ? "" : $" --links {Links}")}"
                 + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}"
         );
 }

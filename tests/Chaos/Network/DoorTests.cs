@@ -196,4 +196,15 @@ public sealed class DoorTests : IDisposable
 
     private static async Task EventuallyAsync(Func<bool> question) =>
         Assert.True(await RaftCluster.Chaos.Cluster.Until.IsAsync(_bound, () => Task.FromResult(question())));
+
+    [Fact]
+    public void Bytes_queue_behind_each_other_on_a_path_with_a_rate()
+    {
+        var chance = new Random(1);
+        _there.Add(new Weather(BytesASecond: 1));
+
+        var (first, second) = (_there.Send(3_600, chance), _there.Send(3_600, chance));
+
+        Assert.Equal(TimeSpan.FromHours(2), System.Diagnostics.Stopwatch.GetElapsedTime(first.Leaves, second.Arrives));
+    }
 }
