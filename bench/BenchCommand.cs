@@ -28,6 +28,7 @@ internal static partial class BenchCommand
             CatchUp(),
             Restart(),
             Feeds(),
+            Regions(),
             BetweenSites(),
             MergedRows(),
             OfDevices(),

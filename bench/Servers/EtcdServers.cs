@@ -5,7 +5,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>An etcd cluster on loopback, with its default settings.</summary>
+/// <summary>An etcd cluster with its default settings.</summary>
 /// <param name="program">etcd.</param>
 /// <param name="folder">Where data and logs go.</param>
 /// <param name="dialect">gRPC or the JSON gateway.</param>
@@ -27,6 +27,12 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
 
     /// <summary>How many processes there are: odd.</summary>
     public int Count { get; init; } = 3;
+
+    /// <summary>Where a first member runs, by its number from 0.</summary>
+    public Func<int, ServerHost> HostOf { get; init; } = _ => ServerHost.Loopback;
+
+    /// <summary>Further options of every member.</summary>
+    public string[] Options { get; init; } = [];
 
     /// <inheritdoc/>
     public async Task StartAsync(CancellationToken stop)
@@ -66,13 +72,13 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         var ports = ServerProcess.FreePorts(2 * Count);
         var members = string.Join(
             ',',
-            Enumerable.Range(0, Count).Select(i => $"e{i + 1}=http://127.0.0.1:{ports[Count + i]}")
+            Enumerable.Range(0, Count).Select(i => $"e{i + 1}=http://{HostOf(i).Address}:{ports[Count + i]}")
         );
         Directory.CreateDirectory(folder);
         for (var i = 0; i < Count; i++)
         {
-            _nodes.Add(new IPEndPoint(IPAddress.Loopback, ports[i]));
-            _arguments.Add(Arguments($"e{i + 1}", ports[i], ports[Count + i], members, isNew: true));
+            _nodes.Add(new IPEndPoint(HostOf(i).Address, ports[i]));
+            _arguments.Add(Arguments($"e{i + 1}", HostOf(i).Address, ports[i], ports[Count + i], members, isNew: true));
         }
 
         for (var i = 0; i < Count; i++)
@@ -101,7 +107,7 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         );
         var process = ServerProcess.Start(
             program,
-            Arguments(name, ports[0], ports[1], members, isNew: false),
+            Arguments(name, IPAddress.Loopback, ports[0], ports[1], members, isNew: false),
             Path.Combine(folder, $"{name}.log")
         );
         return new Newcomer(new IPEndPoint(IPAddress.Loopback, ports[0]), process, id);
@@ -243,9 +249,9 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
             : throw new IOException($"etcd refuses {path}: {text}");
     }
 
-    private string[] Arguments(string name, int clients, int peers, string members, bool isNew)
+    private string[] Arguments(string name, IPAddress address, int clients, int peers, string members, bool isNew)
     {
-        var (client, peer) = ($"http://127.0.0.1:{clients}", $"http://127.0.0.1:{peers}");
+        var (client, peer) = ($"http://{address}:{clients}", $"http://{address}:{peers}");
         return
         [
             "--name",
@@ -271,11 +277,12 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
             // A million rows and their history outgrow the default of 2 GiB.
             "--quota-backend-bytes",
             "8589934592",
+            .. Options,
         ];
     }
 
     private ServerProcess Launch(int number) =>
-        ServerProcess.Start(program, _arguments[number], Path.Combine(folder, $"e{number + 1}.log"));
+        HostOf(number).Start([program, .. _arguments[number]], Path.Combine(folder, $"e{number + 1}.log"));
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

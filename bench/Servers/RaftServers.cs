@@ -6,7 +6,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>A cluster of this product on loopback, with its default settings.</summary>
+/// <summary>A cluster of this product with its default settings.</summary>
 /// <param name="program">The node: its assembly, which the runtime runs, or a program of its own.</param>
 /// <param name="folder">Where data and logs go.</param>
 /// <param name="options">Further options of every node.</param>
@@ -35,6 +35,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <summary>Further options of a first member, by its number from 0.</summary>
     public Func<int, string[]> OptionsOf { get; init; } = _ => [];
 
+    /// <summary>Where a first member runs, by its number from 0.</summary>
+    public Func<int, ServerHost> HostOf { get; init; } = _ => ServerHost.Loopback;
+
     /// <summary>Further options of the nodes that join.</summary>
     public string[] JoinOptions { get; set; } = [];
 
@@ -57,7 +60,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
         var ports = ServerProcess.FreePorts(2 * Count);
         var members = string.Join(
             ',',
-            Enumerable.Range(0, Count).Select(i => $"n{i + 1}=http://127.0.0.1:{ports[i]}/127.0.0.1:{ports[Count + i]}")
+            Enumerable.Range(0, Count).Select(i => $"n{i + 1}=http://{HostOf(i).Address}:{ports[i]}/{HostOf(i).Address}:{ports[Count + i]}")
         );
         Directory.CreateDirectory(folder);
         if (RequiresTokens)
@@ -69,9 +72,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
 
         for (var i = 0; i < Count; i++)
         {
-            _nodes.Add(new IPEndPoint(IPAddress.Loopback, ports[i]));
+            _nodes.Add(new IPEndPoint(HostOf(i).Address, ports[i]));
             _arguments.Add([
-                .. Arguments($"n{i + 1}", ports[i], ports[Count + i]),
+                .. Arguments($"n{i + 1}", HostOf(i).Address, ports[i], ports[Count + i]),
                 "--members",
                 members,
                 .. OptionsOf(i),
@@ -90,8 +93,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
         var ports = ServerProcess.FreePorts(2);
         var leader = await NodeAsync(Via.Leader, stop);
         var process = Start(
-            [.. Arguments(name, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],
-            name
+            [.. Arguments(name, IPAddress.Loopback, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],
+            name,
+            ServerHost.Loopback
         );
         return new Newcomer(new IPEndPoint(IPAddress.Loopback, ports[0]), process, name);
     }
@@ -290,29 +294,27 @@ internal sealed class RaftServers(string program, string folder, params string[]
 
     private string TokenFile => Path.Combine(folder, "admin-token");
 
-    private string[] Arguments(string name, int clients, int peers) =>
+    private string[] Arguments(string name, IPAddress address, int clients, int peers) =>
         [
             "--node",
             name,
             "--data",
             Path.Combine(folder, name),
             "--http",
-            $"http://127.0.0.1:{clients}",
+            $"http://{address}:{clients}",
             "--peer",
-            $"127.0.0.1:{peers}",
+            $"{address}:{peers}",
             "--cluster",
             "bench",
             .. RequiresTokens ? (string[])["--admin-token-file", TokenFile] : [],
             .. options,
         ];
 
-    private ServerProcess Launch(int number) => Start(_arguments[number], $"n{number + 1}");
+    private ServerProcess Launch(int number) => Start(_arguments[number], $"n{number + 1}", HostOf(number));
 
-    private ServerProcess Start(string[] arguments, string name)
-    {
-        var log = Path.Combine(folder, $"{name}.log");
-        return IsAssembly(program)
-            ? ServerProcess.Start("dotnet", [program, .. arguments], log)
-            : ServerProcess.Start(program, arguments, log);
-    }
+    private ServerProcess Start(string[] arguments, string name, ServerHost host) =>
+        host.Start(
+            IsAssembly(program) ? ["dotnet", program, .. arguments] : [program, .. arguments],
+            Path.Combine(folder, $"{name}.log")
+        );
 }
