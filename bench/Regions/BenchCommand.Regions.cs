@@ -31,7 +31,11 @@ internal static partial class BenchCommand
             Description = "The products.",
             DefaultValueFactory = _ => "both",
         }.AcceptOnlyFromAmong("raft", "etcd", "both");
-        var etcd = new Option<string>("--etcd") { Description = "The etcd program.", DefaultValueFactory = _ => "etcd" };
+        var etcd = new Option<string>("--etcd")
+        {
+            Description = "The etcd program.",
+            DefaultValueFactory = _ => "etcd",
+        };
         var (folder, program) = RecoveryOptions();
         var command = new Command("regions", "Measures calls across long links, beside the least possible times.")
         {
@@ -102,7 +106,11 @@ internal static partial class BenchCommand
             if (parsed.GetValue(against) != "etcd")
             {
                 string[] options = keepsLittleLog ? ["--snapshot-log", "8MiB", "--keep-log", "0"] : [];
-                yield return new RaftServers(parsed.GetValue(program) ?? Repository.Node(), data, ["--insecure", .. options])
+                yield return new RaftServers(
+                    parsed.GetValue(program) ?? Repository.Node(),
+                    data,
+                    ["--insecure", .. options]
+                )
                 {
                     HostOf = network.HostOf,
                 };

@@ -68,6 +68,8 @@ internal sealed class RegionClient(IFailoverServers servers, CancellationToken s
     private HttpRequestMessage ToEtcd(int node, string method, string key, string more) =>
         new(HttpMethod.Post, new Uri($"http://{servers.Nodes[node]}/v3/kv/{method}"))
         {
-            Content = new StringContent($"{{\"key\":\"{Convert.ToBase64String(Encoding.ASCII.GetBytes(key))}\",{more}}}"),
+            Content = new StringContent(
+                $"{{\"key\":\"{Convert.ToBase64String(Encoding.ASCII.GetBytes(key))}\",{more}}}"
+            ),
         };
 }

@@ -78,7 +78,8 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
         }
 
         var median = Statistics.Median(times);
-        var multiple = call.Least > 0 ? string.Create(CultureInfo.InvariantCulture, $"{median / call.Least:0.00}×") : "";
+        var multiple =
+            call.Least > 0 ? string.Create(CultureInfo.InvariantCulture, $"{median / call.Least:0.00}×") : "";
         return string.Create(
             CultureInfo.InvariantCulture,
             $"| {median:N0} | {multiple} | {times[times.Count * 99 / 100]:N0} | {all.Count - times.Count} "
@@ -115,10 +116,18 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
     {
         var (key, least) = (NewKey(), links.Between(Leader, node) + links.ToMajority);
         string? session = null;
-        if (await TimeAsync(new("write", node, least), async () => session = await _client.WriteAsync(node, key, _value)))
+        if (
+            await TimeAsync(
+                new("write", node, least),
+                async () => session = await _client.WriteAsync(node, key, _value)
+            )
+        )
         {
             await TimeAsync(new("session read", node, Least: 0), () => ReadAsync(Freshness.Session, session));
-            await TimeAsync(new("linearizable read", node, least), () => ReadAsync(Freshness.Linearizable, token: null));
+            await TimeAsync(
+                new("linearizable read", node, least),
+                () => ReadAsync(Freshness.Linearizable, token: null)
+            );
         }
 
         async Task ReadAsync(Freshness freshness, string? token)
@@ -159,11 +168,19 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
 
         servers.Start(Farthest);
         var call = new RegionCall($"start, and catch up {bytes >> 20} MiB", Farthest, links.TimeFor(bytes));
-        await TimeAsync(call, () => WaitForRowAsync(Farthest, last, TimeSpan.FromMilliseconds(30_000 + (call.Least * 10))));
+        await TimeAsync(
+            call,
+            () => WaitForRowAsync(Farthest, last, TimeSpan.FromMilliseconds(30_000 + (call.Least * 10)))
+        );
     }
 
     private Task<string> WriteUntilDoneAsync(string key, byte[] value) =>
-        Until.AnsweredAsync("a row is written", [], async () => await _client.WriteAsync(Leader, key, value) ?? "", stop);
+        Until.AnsweredAsync(
+            "a row is written",
+            [],
+            async () => await _client.WriteAsync(Leader, key, value) ?? "",
+            stop
+        );
 
     private Task WaitForRowAsync(int node, string key, TimeSpan limit) =>
         Until.SoonAsync("a row arrives", [], () => _client.HasAsync(node, key, Freshness.Local), limit, stop);

@@ -60,7 +60,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
         var ports = ServerProcess.FreePorts(2 * Count);
         var members = string.Join(
             ',',
-            Enumerable.Range(0, Count).Select(i => $"n{i + 1}=http://{HostOf(i).Address}:{ports[i]}/{HostOf(i).Address}:{ports[Count + i]}")
+            Enumerable
+                .Range(0, Count)
+                .Select(i => $"n{i + 1}=http://{HostOf(i).Address}:{ports[i]}/{HostOf(i).Address}:{ports[Count + i]}")
         );
         Directory.CreateDirectory(folder);
         if (RequiresTokens)

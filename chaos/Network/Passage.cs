@@ -128,7 +128,11 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         var (buffer, chance) = (new byte[ChunkBytes], new Random());
         try
         {
-            while (await from.ReceiveAsync(buffer.AsMemory(0, Math.Min(ChunkBytes, way.BytesATurn)), _end.Token) is var read and > 0)
+            while (
+                await from.ReceiveAsync(buffer.AsMemory(0, Math.Min(ChunkBytes, way.BytesATurn)), _end.Token)
+                    is var read
+                        and > 0
+            )
             {
                 Interlocked.Add(ref _heldBytes, way == there && Held() is { IsCompleted: false } ? read : 0);
                 var (leaves, arrives) = way.Send(read, chance);

@@ -143,7 +143,11 @@ internal sealed class GlobalOptions
         };
         // Only an explicit timeout interrupts a transfer that is making progress.
         return parsed.GetResult(Timeout) is { Implicit: false }
-            ? options with { Patience = parsed.GetValue(Timeout), ConnectTimeout = ConnectTimeout(parsed, endpoints.Length) }
+            ? options with
+            {
+                Patience = parsed.GetValue(Timeout),
+                ConnectTimeout = ConnectTimeout(parsed, endpoints.Length),
+            }
             : options;
     }
 

@@ -61,7 +61,14 @@ internal static class BundleCommand
                 {
                     var (nodes, examination) = await DoctorCommand.ExamineAsync(context, client);
                     var bundle = new Dictionary<string, string>(StringComparer.Ordinal);
-                    await GatherAsync(bundle, client, nodes, context.Parsed.GetValue(lines), context.TimeoutOr(_timeLimit), context.Cancellation);
+                    await GatherAsync(
+                        bundle,
+                        client,
+                        nodes,
+                        context.Parsed.GetValue(lines),
+                        context.TimeoutOr(_timeLimit),
+                        context.Cancellation
+                    );
                     bundle["doctor.json"] = Text(DoctorCommand.ToLine(examination), CliJson.Readable.DoctorLine);
                     bundle["raftctl.txt"] = $"raftctl {Version}\n{Environment.Version}\n{Environment.OSVersion}\n";
                     var file =

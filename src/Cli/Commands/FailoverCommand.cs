@@ -23,9 +23,7 @@ internal static class FailoverCommand
                 globals,
                 async (context, client) =>
                 {
-                    var node =
-                        context.Parsed.GetValue(to)
-                        ?? await BestCandidateAsync(context, client);
+                    var node = context.Parsed.GetValue(to) ?? await BestCandidateAsync(context, client);
                     if (node is null)
                     {
                         return context.Fail(
@@ -50,10 +48,7 @@ internal static class FailoverCommand
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
     /// <returns>Null if no node responds that is neither drained nor being rebuilt.</returns>
-    private static async Task<string?> BestCandidateAsync(
-        CommandContext context,
-        RaftClusterClient client
-    )
+    private static async Task<string?> BestCandidateAsync(CommandContext context, RaftClusterClient client)
     {
         var views = await Task.WhenAll(
             context.Nodes.Select(at => NodeView.QueryAsync(client, at, context.QueryTimeout, context.Cancellation))

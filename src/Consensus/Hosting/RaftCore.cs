@@ -196,7 +196,16 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Membership,
             membershipRules,
             _feeds,
-            new AutomaticHandOver(options, membershipRules, persistent, log, peers, LeadershipChanges, () => Contact.Now, logger),
+            new AutomaticHandOver(
+                options,
+                membershipRules,
+                persistent,
+                log,
+                peers,
+                LeadershipChanges,
+                () => Contact.Now,
+                logger
+            ),
             leads: () => raft.LeadsWithCommit,
             options,
             time,

@@ -22,7 +22,11 @@ internal sealed partial class AutomaticHandOver(
     /// <summary>Called periodically while this node leads.</summary>
     public async Task CheckAsync(MembershipView view, CancellationToken cancellation)
     {
-        if (options.Failover == FailoverMode.Manual || !view.IsCommitted || view.Current.Find(view.Leader) is not { } self)
+        if (
+            options.Failover == FailoverMode.Manual
+            || !view.IsCommitted
+            || view.Current.Find(view.Leader) is not { } self
+        )
         {
             return;
         }

@@ -147,7 +147,8 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             return rejection;
         }
 
-        var outranksLeader = view.LastLeader is { } leader && view.PriorityOf?.Invoke(self) > view.PriorityOf?.Invoke(leader);
+        var outranksLeader =
+            view.LastLeader is { } leader && view.PriorityOf?.Invoke(self) > view.PriorityOf?.Invoke(leader);
         if (IsStopping && outranksLeader)
         {
             return "is stopping";

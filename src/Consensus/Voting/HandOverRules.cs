@@ -67,7 +67,8 @@ internal sealed class HandOverRules(TimeSpan firstWait)
             _fitSince.TryAdd(voter.Id, (now, leader.Match));
             var since = _fitSince[voter.Id];
             var hasWaited = now - since.At >= wait * (1 << StrikesOf(voter.Id, now)) && voter.Match >= since.LastIndex;
-            var isBest = best is not { } other || (voter.Priority, voter.Match).CompareTo((other.Priority, other.Match)) > 0;
+            var isBest =
+                best is not { } other || (voter.Priority, voter.Match).CompareTo((other.Priority, other.Match)) > 0;
             if (isWanted && hasWaited && isBest)
             {
                 best = voter;

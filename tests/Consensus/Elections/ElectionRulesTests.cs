@@ -69,7 +69,16 @@ public sealed class ElectionRulesTests
     [InlineData(100, 0, 1, 800)]
     public void Higher_priorities_stand_first_and_priority_0_last(int leader, int own, int other, int dueMs)
     {
-        var view = _follower with { PriorityOf = id => id switch { "n1" => leader, "n2" => own, _ => other } };
+        var view = _follower with
+        {
+            PriorityOf = id =>
+                id switch
+                {
+                    "n1" => leader,
+                    "n2" => own,
+                    _ => other,
+                },
+        };
 
         var wait = Assert.IsType<Step.Wait>(Rules(FailoverMode.Automatic).Next(view, default));
 

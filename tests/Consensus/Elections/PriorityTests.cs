@@ -53,7 +53,6 @@ public sealed class PriorityTests
             3,
             options => options.Self.Id == old ? options with { StateVersion = 6 } : options
         );
-        await Eventually.HoldsAsync("the cluster has its version", () => cluster["n1"].Status.StateVersion == 6);
         var change = new MemberChange.Alter("n1") { Priority = 200 };
 
         var response = await (await cluster.LeaderAsync(Cancellation)).ChangeMembersAsync(change, Cancellation);

@@ -208,7 +208,15 @@ internal static class ApiTour
         node.Consensus.Shown = status =>
             status with
             {
-                Members = [.. status.Members.Select(member => member with { Configured = member.Configured with { AssignedPriority = 200 } })],
+                Members =
+                [
+                    .. status.Members.Select(member =>
+                        member with
+                        {
+                            Configured = member.Configured with { AssignedPriority = 200 },
+                        }
+                    ),
+                ],
             };
         node.Consensus.AnswerToChange = change =>
             change is MemberChange.Raise

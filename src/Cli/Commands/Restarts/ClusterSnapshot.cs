@@ -80,6 +80,8 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     ) =>
         new(
             member,
-            member.Url is { } url ? (await NodeView.QueryAsync(client, url, context.QueryTimeout, context.Cancellation)).Status : null
+            member.Url is { } url
+                ? (await NodeView.QueryAsync(client, url, context.QueryTimeout, context.Cancellation)).Status
+                : null
         );
 }

@@ -57,7 +57,9 @@ internal static class SiteCompareCommand
                         );
                     }
 
-                    var comparing = names.ConvertAll(site => CompareAsync(client, site, context.TimeoutOr(_timeout), context.Cancellation));
+                    var comparing = names.ConvertAll(site =>
+                        CompareAsync(client, site, context.TimeoutOr(_timeout), context.Cancellation)
+                    );
                     var results = await new ProgressLine(terminal).WhileAsync(
                         Task.WhenAll(comparing),
                         () =>

@@ -55,7 +55,9 @@ internal static partial class InitialPriority
             }
 
             // The first attempts may meet the start of the cluster, or the same request of another node.
-            var why = reply is MembersReply.Rejected rejected ? rejected.Reason : ((MembersReply.Retryable)reply).Reason;
+            var why = reply is MembersReply.Rejected rejected
+                ? rejected.Reason
+                : ((MembersReply.Retryable)reply).Reason;
             if (pause == _maxPause && why != lastReason)
             {
                 lastReason = why;

@@ -21,7 +21,12 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="transactions">Writes rows.</param>
 /// <param name="leases">Creates leases for clients that supply none.</param>
 /// <param name="renewals">Keeps those leases alive.</param>
-internal sealed class Claims(NodeServices api, TransactionService transactions, EtcdLeaseService leases, LeaseRenewals renewals)
+internal sealed class Claims(
+    NodeServices api,
+    TransactionService transactions,
+    EtcdLeaseService leases,
+    LeaseRenewals renewals
+)
 {
     /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
     private const long ImplicitLeaseTtl = 60;

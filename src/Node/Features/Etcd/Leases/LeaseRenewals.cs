@@ -39,7 +39,9 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         try
         {
             return await (
-                call.IsForwarded ? ServeFollowerAsync(call, stream, end.Token) : ServeClientAsync(call, stream, end.Token)
+                call.IsForwarded
+                    ? ServeFollowerAsync(call, stream, end.Token)
+                    : ServeClientAsync(call, stream, end.Token)
             );
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
