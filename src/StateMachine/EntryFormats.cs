@@ -32,6 +32,12 @@ public static class EntryFormats
     /// <summary>The oldest format in which a compaction can raise the revision.</summary>
     public const byte OfRaisedRevisions = 4;
 
+    /// <summary>The oldest format whose readers know that the change log may skip revisions.</summary>
+    public const byte OfSkippedRevisions = 7;
+
+    /// <summary>The oldest format that has <see cref="Notes.EncodeOffsetKeys"/>.</summary>
+    public const byte OfOffsetKeys = 7;
+
     /// <summary>The oldest format whose entries begin <see cref="Timelines"/>.</summary>
     public const byte OfTimelines = 7;
 

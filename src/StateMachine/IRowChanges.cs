@@ -120,6 +120,9 @@ internal interface IRowChanges
     /// </summary>
     long IdOffset { get; set; }
 
+    /// <summary>Whether keys that are generated from revisions get <see cref="IdOffset"/> too.</summary>
+    bool OffsetsKeys { get; set; }
+
     /// <summary>The newest timelines, oldest first. Setting the same list again writes nothing.</summary>
     ImmutableArray<Timeline> Timelines { get; set; }
 

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>The revisions that one leader made in one term.</summary>
-/// <param name="Id">A random number, never 0. Terms and revisions come twice after a rollback, and this does not.</param>
+/// <param name="Id">A random number, never 0. Unlike a term, it does not come twice after a rollback.</param>
 /// <param name="Term">The leader's term.</param>
 /// <param name="First">Its first revision. It ends where the next timeline begins.</param>
 public readonly record struct Timeline(ulong Id, long Term, long First);
@@ -75,7 +75,7 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
         return isBeforeList ? PositionVerdict.Forgotten : PositionVerdict.Lost;
     }
 
-    /// <summary>The list after an entry that has made revisions. The first such entry of a term begins a timeline.</summary>
+    /// <summary>The list after an entry that has made revisions. A term's first begins a timeline.</summary>
     /// <param name="entry">The entry's id, which is random.</param>
     /// <param name="term">The entry's term.</param>
     internal ImmutableArray<Timeline> After(RequestId entry, long term)

@@ -89,7 +89,7 @@ internal class CallerOptions
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
 
-    /// <summary>What a read waits for. A lost revision may never come, so an undecided session asks the leader.</summary>
+    /// <summary>What a read waits for. An undecided session asks the leader: its revision may be lost.</summary>
     public ReadFreshness ReadFreshness =>
         new(
             IsSessionUndecided && Consistency == ReadConsistency.Session ? ReadConsistency.Linearizable : Consistency,

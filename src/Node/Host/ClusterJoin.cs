@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
@@ -57,37 +58,83 @@ internal static partial class ClusterJoin
     /// Checks whether the cluster already exists, before an initial member with an empty folder starts a new one. The
     /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
     /// </summary>
+    /// <remarks>
+    /// A member that does not respond may be the one with the data. So this waits for all of them, unless
+    /// <c>--first-start majority</c> is specified.
+    /// </remarks>
     /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
-    public static async Task<Uri?> FindAsync(NodeOptions options, CancellationToken stop)
+    public static async Task<Uri?> FindAsync(
+        NodeOptions options,
+        TimeProvider time,
+        ILogger log,
+        CancellationToken stop
+    )
     {
         using var client = new MembersClient(options.Security, known: static () => []);
+        // The other members wait for this node's response in the same way.
+        using var waiting = new JoinStatusServer(options, time);
+        var needsAll = options.NeedsAllToBegin || !options.SpecifiedValues.Any(option => option.Name == "first-start");
+        var others = options.Members.Where(member => member.Id != options.Node).ToList();
+        // The --join address may be this node or be down, so query the other members too.
+        var urls = others.Select(member => member.Url).Prepend(options.Join!).Distinct().ToList();
+        while (true)
+        {
+            var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop)));
+            if (Array.FindIndex(replies, reply => ShowsCluster(reply, options)) is >= 0 and var found)
+            {
+                return urls[found];
+            }
+
+            var silent = others.Where(member =>
+                replies[urls.IndexOf(member.Url)] is not MembersReply.Retryable { ByNode: true }
+            );
+            var names = string.Join(", ", silent.Select(member => member.Id));
+            if (!needsAll || names.Length == 0)
+            {
+                return null;
+            }
+
+            var why =
+                $"no cluster responds, and a new one needs a response from {names}, which may have the data. "
+                + "With --first-start majority it starts without them";
+            if (why != waiting.Reason)
+            {
+                await waiting.SetReasonAsync(why);
+                LogNotNow(log, options.Node, why);
+            }
+
+            await Task.Delay(_firstPause, time, stop);
+        }
+    }
+
+    /// <summary>Asks a node for the members. It waits only briefly for a leader.</summary>
+    private static async Task<MembersReply?> AskAsync(MembersClient client, Uri url, CancellationToken stop)
+    {
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
         expiry.CancelAfter(_checkTimeout);
-        // The --join address may be this node or be down, so query the other members too.
-        var others = options
-            .Members.Where(member => member.Id != options.Node)
-            .Select(member => member.Url)
-            .Prepend(options.Join!)
-            .Distinct();
-        var found = await Task.WhenAll(
-            others.Select(async url =>
-            {
-                try
-                {
-                    // The other node waits only briefly for a leader. A rejection shows that the cluster exists too,
-                    // unless it came from a proxy.
-                    var reply = await client.ListAsync(url, expiry.Token, wait: "300ms");
-                    return reply is MembersReply.Done or MembersReply.Rejected { ByNode: true } ? url : null;
-                }
-                catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-                {
-                    return null;
-                }
-            })
-        );
-        return found.FirstOrDefault(url => url is not null);
+        try
+        {
+            return await client.ListAsync(url, expiry.Token, wait: "300ms");
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            return null;
+        }
     }
+
+    /// <summary>
+    /// Whether a reply shows that the cluster exists. A rejection does, unless it came from a proxy. So does a restored
+    /// node that does not lead yet, which has writes under another cluster id.
+    /// </summary>
+    private static bool ShowsCluster(MembersReply? reply, NodeOptions options) =>
+        reply is MembersReply.Done or MembersReply.Rejected { ByNode: true }
+        || (
+            reply is MembersReply.Retryable { Session: { } session }
+            && SessionToken.TryParse(session, out var token)
+            && token.Revision > 0
+            && token.ClusterId != options.ClusterId
+        );
 
     /// <summary>
     /// Checks that an existing data folder belongs to the cluster named by <c>--join</c>. If that address is

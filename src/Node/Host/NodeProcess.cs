@@ -148,7 +148,9 @@ internal static partial class NodeProcess
     {
         try
         {
-            var joinUrl = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
+            var joinUrl = options.Members.IsEmpty
+                ? options.Join
+                : await ClusterJoin.FindAsync(options, time, log, stop.Token);
             if (joinUrl is null)
             {
                 return folder.Claim(NodeIdentity.Of(options), options.Specified);

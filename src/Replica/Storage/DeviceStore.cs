@@ -143,7 +143,7 @@ internal sealed class DeviceStore : IAsyncDisposable
             cancellation
         );
 
-    /// <summary>Notes the session token of a response, unless the device has left that history in the meantime.</summary>
+    /// <summary>Notes a response's session token, unless the device has left that history meanwhile.</summary>
     public Task ObserveAsync(string history, string token, long revision, CancellationToken cancellation) =>
         ReadAsync(
             () =>

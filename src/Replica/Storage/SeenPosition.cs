@@ -13,7 +13,7 @@ internal sealed class SeenPosition(SqliteFile file)
     /// <summary>The token to send. The token that names the history serves until a response has come.</summary>
     public string TokenIn(string history) => _newest is { } seen && seen.History == history ? seen.Token : history;
 
-    /// <summary>Notes a response's token. <see cref="Save"/> stores it together with what the response brought.</summary>
+    /// <summary>Notes a response's token. <see cref="Save"/> stores it with what the response brought.</summary>
     public void Observe(string history, string token, long revision)
     {
         if (_newest is not { } seen || seen.History != history || revision > seen.Revision)

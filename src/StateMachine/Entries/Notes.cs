@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
 /// the state hash. They record that etcd clients were seen, the last write that the quota of <c>kv</c> rejected, the
-/// id offset, and the <see cref="Timelines"/>.
+/// id offset, that generated keys have it too, skipped revisions, and the <see cref="Timelines"/>.
 /// </summary>
 /// <remarks>
 /// The transaction that sets a note looks like a read: it gets one key of the empty table <c>$notes</c>. Nodes
@@ -31,6 +31,11 @@ public static class Notes
 
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
 
+    /// <summary>The name of the note, and the key that sets it. Clients can't use a key with a NUL.</summary>
+    internal static ReadOnlySpan<byte> OffsetKeys => "offset-keys\0"u8;
+
+    internal static ReadOnlySpan<byte> SkippedTo => "skipped-to"u8;
+
     internal static ReadOnlySpan<byte> TimelineList => "timelines"u8;
 
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
@@ -45,7 +50,10 @@ public static class Notes
     /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
     /// after which revision numbers are used again.
     /// </summary>
-    public static long IdOffsetOf(IRowReader rows) => ReadIdOffset(rows.ReadNote(IdOffset));
+    public static long IdOffsetOf(IRowReader rows) => ReadNumber(rows.ReadNote(IdOffset));
+
+    /// <summary>The revision that follows the last ones that a restore has skipped; 0 if it has skipped none.</summary>
+    public static long SkippedToOf(IRowReader rows) => ReadNumber(rows.ReadNote(SkippedTo));
 
     /// <summary>Encodes the transaction that sets <see cref="IdOffsetOf"/>.</summary>
     public static byte[] EncodeIdOffset(long offset)
@@ -54,6 +62,17 @@ public static class Notes
         BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(IdOffsetKeyPrefix.Length), offset);
         return EntryCodec.EncodeTransactionWithFormat(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
+
+    /// <summary>Encodes the transaction after which generated keys have the id offset.</summary>
+    public static byte[] EncodeOffsetKeys() =>
+        EntryCodec.EncodeTransactionWithFormat(
+            EntryFormats.OfOffsetKeys,
+            Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray()))
+        );
+
+    /// <summary>The highest key that a table with <c>"key":"revision"</c> may have generated so far.</summary>
+    public static long LastGeneratedKeyOf(IRowReader rows) =>
+        rows.Position.Revision + (rows.ReadNote(OffsetKeys).Length > 0 ? IdOffsetOf(rows) : 0);
 
     /// <summary>
     /// Whether the last write that the quota of <c>kv</c> rejected would still be rejected. As long as it would, etcd's
@@ -94,13 +113,17 @@ public static class Notes
         {
             rows.WriteNote(Rejection, []);
         }
+        else if (name.Span.SequenceEqual(OffsetKeys))
+        {
+            rows.OffsetsKeys = true;
+        }
         else if (name.Length == IdOffsetKeyPrefix.Length + sizeof(long) && name.Span.StartsWith(IdOffsetKeyPrefix))
         {
-            rows.IdOffset = ReadIdOffset(name.Span[IdOffsetKeyPrefix.Length..]);
+            rows.IdOffset = ReadNumber(name.Span[IdOffsetKeyPrefix.Length..]);
         }
     }
 
-    internal static long ReadIdOffset(ReadOnlySpan<byte> note) =>
+    internal static long ReadNumber(ReadOnlySpan<byte> note) =>
         note.Length == sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
     /// <summary>

@@ -15,7 +15,7 @@ public abstract partial record Operation
     /// <param name="Lease">The lease whose end removes the row; default for none.</param>
     /// <param name="KeyIsRevision">
     /// Whether the key is generated: this transaction's revision as 19 digits, so that keys sort in creation order. Two
-    /// such puts into one table in one transaction write the same row.
+    /// such puts into one table in one transaction write the same row. After a restore, an offset is added.
     /// </param>
     public sealed record Put(
         string Table,
@@ -184,7 +184,7 @@ public abstract partial record Operation
 
         private ReadOnlySpan<byte> ResolveKey(Overlay rows) =>
             KeyIsRevision
-                ? Encoding.ASCII.GetBytes(rows.Revision.ToString("d19", NumberFormatInfo.InvariantInfo))
+                ? Encoding.ASCII.GetBytes(rows.NewKey.ToString("d19", NumberFormatInfo.InvariantInfo))
                 : Key.Span;
     }
 }

@@ -27,6 +27,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public long NewId => Revision + rows.IdOffset;
 
+    /// <summary>The key that this transaction generates in a table whose keys are revisions.</summary>
+    public long NewKey => rows.OffsetsKeys ? NewId : Revision;
+
     public long Index => position.Index;
 
     public long Term => position.Term;

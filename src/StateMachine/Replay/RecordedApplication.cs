@@ -38,6 +38,14 @@ internal sealed class RecordedApplication(IRowChanges rows)
         _changes.Begin(before.StateHash, transaction.Revision, transaction.Term, transaction.Index, transaction.Time);
     }
 
+    /// <summary>Begins a later revision that has no changes. Those before it are skipped.</summary>
+    public void BeginAfterGap(in AppliedPosition before, long revision)
+    {
+        Invariant.Holds(revision > before.Revision, "revisions never go back");
+        Begin(before with { Revision = revision - 1 }, new(revision, before.Term, before.Index, before.Time));
+        _changes.MarkRaised();
+    }
+
     /// <summary>Replays an insert or an update.</summary>
     /// <exception cref="HistoryMismatchException">
     /// An inserted row already exists, or an updated row does not.

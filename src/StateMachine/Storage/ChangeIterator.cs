@@ -120,7 +120,11 @@ internal sealed class ChangeIterator : IChangeIterator
             return false;
         }
 
-        Invariant.Holds(_records.MoveTo(_nextRevision), "the change log has every revision");
+        if (!_records.MoveTo(_nextRevision))
+        {
+            _nextRevision = _records.MovePastSkipped(_nextRevision);
+        }
+
         Revision = _nextRevision;
         var record = new ChangeReader(_records.Current);
         Term = record.Term;

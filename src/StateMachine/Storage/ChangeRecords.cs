@@ -47,6 +47,25 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         return (isOpen ? _cursor.Next() : _cursor.First()) && _cursor.Key.SequenceEqual(key);
     }
 
+    /// <summary>
+    /// Moves past the revisions that a restore has skipped, after <see cref="MoveTo"/> found no record. They end with a
+    /// revision that has no changes.
+    /// </summary>
+    /// <returns>That revision.</returns>
+    public long MovePastSkipped(long revision)
+    {
+        Span<byte> key = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(key, revision);
+        _lookups = MaxLookups;
+        _cursor?.Dispose();
+        _cursor = view.OpenCursor(Family.Changes, from: key, to: []);
+        Invariant.Holds(
+            _cursor.First() && new ChangeReader(_cursor.Value).Count == 0,
+            "the change log has every revision that was not skipped"
+        );
+        return BinaryPrimitives.ReadInt64BigEndian(_cursor.Key);
+    }
+
     public void Dispose()
     {
         _disposed = true;

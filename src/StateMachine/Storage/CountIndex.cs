@@ -175,7 +175,9 @@ internal sealed class CountIndex
         var (end, isFull) = CollectChanges(view, last: isForced ? minRevision : view.Position.Revision, changes);
 
         // There are no new changes, or too few to be worth a run yet. CountQuery reads those from the change log.
-        if (end == start || !(isFull || isForced))
+        // It does not read across the many revisions that a restore has skipped.
+        var isTooFarBehind = end - start > CountQuery.MaxChanges;
+        if (end == start || !(isFull || isForced || isTooFarBehind))
         {
             return false;
         }

@@ -23,7 +23,7 @@ internal sealed class CountQuery
     /// The maximum number of changes to read from the change log. The index lags further behind only while it is being
     /// rebuilt, and the caller then scans the rows instead.
     /// </summary>
-    private const long MaxChanges = 256 << 10;
+    public const long MaxChanges = 256 << 10;
 
     private readonly ReadView _view;
     private readonly byte[] _from;

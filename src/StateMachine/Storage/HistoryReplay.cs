@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Globalization;
 using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Replay;
@@ -46,6 +47,20 @@ public sealed class HistoryReplay : IDisposable
         var copy = Open(folder);
         copy._isScratchCopy = true;
         return copy;
+    }
+
+    /// <summary>
+    /// Continues at a later revision, and keeps the history. No entry does this, so other nodes need a snapshot, and a
+    /// state version of <see cref="EntryFormats.OfSkippedRevisions"/>.
+    /// </summary>
+    public void SkipTo(long revision)
+    {
+        _application.BeginAfterGap(Position, revision);
+        Span<byte> note = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(note, revision);
+        _generation.Changes.WriteNote(Notes.SkippedTo, note);
+        Complete();
+        Flush();
     }
 
     /// <summary>Begins a transaction.</summary>

@@ -9,9 +9,30 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
-    // Neither has a value until it is first read or set.
+    // None has a value until it is first read or set.
     private long? _idOffset;
+    private bool? _offsetsKeys;
     private ImmutableArray<Timeline> _timelines;
+
+    /// <inheritdoc/>
+    public bool OffsetsKeys
+    {
+        get
+        {
+            if (_offsetsKeys is null)
+            {
+                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.OffsetKeys]);
+                _offsetsKeys = note.Found && note.Bytes.Length > 0;
+            }
+
+            return _offsetsKeys.Value;
+        }
+        set
+        {
+            WriteNote(Notes.OffsetKeys, value ? [1] : []);
+            _offsetsKeys = value;
+        }
+    }
 
     /// <inheritdoc/>
     public ImmutableArray<Timeline> Timelines
@@ -47,7 +68,7 @@ internal sealed partial class RowChanges
             if (_idOffset is null)
             {
                 using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.IdOffset]);
-                _idOffset = note.Found ? Notes.ReadIdOffset(note.Bytes) : 0;
+                _idOffset = note.Found ? Notes.ReadNumber(note.Bytes) : 0;
             }
 
             return _idOffset.Value;

@@ -133,7 +133,8 @@ internal sealed class TestNode : IAsyncDisposable
         IVolume? volume = null,
         AuditLog? audit = null,
         History? history = null,
-        TimeProvider? time = null
+        TimeProvider? time = null,
+        Action<TestConsensus>? beforeListening = null
     )
     {
         var options = new NodeOptions
@@ -161,6 +162,7 @@ internal sealed class TestNode : IAsyncDisposable
             consensus.StateVersion = options.StateVersion;
         }
 
+        beforeListening?.Invoke(consensus);
         TestNode? node = null;
         var leases = new LeaseService(consensus, store, time);
         store.LeaseListener = leases;

@@ -158,6 +158,7 @@ internal static class BackupCommand
             cluster,
             raise.Raise,
             raise.Keep,
+            raise.Skip,
             later,
             replaces,
         };

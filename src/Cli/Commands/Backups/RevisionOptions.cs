@@ -3,8 +3,8 @@ using System.CommandLine;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The options <c>--raise-revision</c> and <c>--keep-revision</c>, which choose the revision at which a restored or
-/// recovered cluster continues.
+/// The options <c>--raise-revision</c>, <c>--keep-revision</c> and <c>--skip-revisions</c>, which choose the revision
+/// at which a restored or recovered cluster continues.
 /// </summary>
 internal sealed class RevisionOptions
 {
@@ -23,7 +23,16 @@ internal sealed class RevisionOptions
             Description = "Keeps the revision and the history, also when etcd's clients have used the cluster.",
         };
 
+    /// <summary>Only a restore takes it.</summary>
+    internal Option<bool> Skip { get; } =
+        new("--skip-revisions")
+        {
+            Description =
+                "Continues above all revisions of the old cluster, so that no lost ETag matches, "
+                + "and keeps the history.",
+        };
+
     /// <summary>Returns the specified options as arguments for <c>raftcluster-node</c>.</summary>
     internal IEnumerable<string> ToArguments(ParseResult parsed) =>
-        new[] { Raise, Keep }.Where(option => parsed.GetValue(option)).Select(static option => option.Name);
+        new[] { Raise, Keep, Skip }.Where(option => parsed.GetValue(option)).Select(static option => option.Name);
 }

@@ -72,7 +72,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
         new PageToken(_position.Revision, _query.Hash, key, _position.Timeline).ToString();
 
-    /// <summary>Rejects a page token whose revision has other rows now. The gate has waited for that revision.</summary>
+    /// <summary>Rejects a page token whose revision has other rows now. The gate has waited for it.</summary>
     private Problem? CheckPageToken(RequestContext request) =>
         _query.After is { } page
         && request.Node.SessionHistory.Check(new(page.Timeline, page.Revision), isCaughtUp: false) is { } error

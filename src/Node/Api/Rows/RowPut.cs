@@ -94,7 +94,8 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             return null;
         }
 
-        var current = request.Node.Store.Applied.Revision;
+        using var rows = request.Node.Store.Read();
+        var current = Notes.LastGeneratedKeyOf(rows);
         var isPast =
             key.Length == RevisionDigits
             && long.TryParse(key, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)

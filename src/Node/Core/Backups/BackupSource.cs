@@ -204,11 +204,12 @@ public sealed class BackupSource(
             return new IncrementRejection(view.Position.Revision, null);
         }
 
+        // An increment has consecutive revisions, so it can't cross those that a restore has skipped.
+        var oldest = Math.Max(view.OldestRevision, Notes.SkippedToOf(view));
+
         // There is no revision 0, so a history that begins with revision 1 is complete.
-        var hasWholeHistory = since <= 0 && view.OldestRevision <= 1;
-        return since < view.OldestRevision && !hasWholeHistory
-            ? new IncrementRejection(view.Position.Revision, view.OldestRevision)
-            : null;
+        var hasWholeHistory = since <= 0 && oldest <= 1;
+        return since < oldest && !hasWholeHistory ? new IncrementRejection(view.Position.Revision, oldest) : null;
     }
 
     /// <summary>Prepares an increment or a segment. Returns null, and the reason, if that is not possible.</summary>

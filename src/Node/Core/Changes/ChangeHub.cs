@@ -259,8 +259,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         using (var view = Dropped.Read(_lastMarked + 1))
         {
             // After a gap the hub has restarted at a later revision, and the caller reads again from there.
-            if (ResetReadersAfterGap(view))
+            if (_lastMarked + 1 < view.OldestRevision)
             {
+                ResetReaders(next: view.OldestRevision);
                 return true;
             }
 
@@ -283,16 +284,11 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     }
 
     /// <summary>
-    /// If the view lacks the next revision, as after a snapshot was installed, this drops all readers and restarts at
-    /// the view's oldest revision. Each reader then finds out what it has missed. Returns whether there was such a gap.
+    /// Drops all readers and restarts after a gap in the revisions, which an installed snapshot can bring. Each reader
+    /// then finds out what it has missed.
     /// </summary>
-    private bool ResetReadersAfterGap(IRowReader view)
+    private void ResetReaders(long next)
     {
-        if (_lastMarked + 1 >= view.OldestRevision)
-        {
-            return false;
-        }
-
         Subscriber[] all;
         lock (_gate)
         {
@@ -304,15 +300,13 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             }
 
             // Restart only now, so that a reader that sees the new end also sees that it was reset.
-            Restart(view.OldestRevision - 1);
+            Restart(next - 1);
         }
 
         foreach (var reader in all)
         {
             reader.Wake();
         }
-
-        return true;
     }
 
     /// <summary>Marks the readers of one batch of transactions, and caches the events that they need.</summary>
@@ -326,6 +320,13 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             if (!iterator.NextTransaction())
             {
                 return false;
+            }
+
+            // A restore has skipped revisions.
+            if (iterator.Revision > _lastMarked + 1)
+            {
+                ResetReaders(next: iterator.Revision);
+                return true;
             }
 
             RenderedEvent? rendered = null;

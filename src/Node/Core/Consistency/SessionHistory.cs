@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
 /// Makes session tokens, and checks those of clients. A restore changes the cluster's id and epoch, and a start on an
-/// earlier copy of the disks shows in the <see cref="Timelines"/>. A cluster that is recreated with the same members has
-/// the old cluster's id, so its tokens carry a random mark instead of the epoch 1.
+/// earlier copy of the disks shows in the <see cref="Timelines"/>. A cluster that is recreated with the same members
+/// has the old cluster's id, so its tokens carry a random mark instead of the epoch 1.
 /// </summary>
 /// <param name="cluster">The cluster's id and epoch.</param>
 /// <param name="consensus">Provides the random number that the cluster drew.</param>

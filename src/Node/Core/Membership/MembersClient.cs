@@ -18,7 +18,10 @@ internal abstract record MembersReply
     public sealed record Done(MembersBody Members) : MembersReply;
 
     /// <summary>The request failed for now, and may be retried.</summary>
-    public sealed record Retryable(string Reason) : MembersReply;
+    /// <param name="Reason">The reason.</param>
+    /// <param name="ByNode">Whether a node responded, rather than nobody or an intermediary.</param>
+    /// <param name="Session">The response's session token, which names the node's cluster; null for none.</param>
+    public sealed record Retryable(string Reason, bool ByNode = false, string? Session = null) : MembersReply;
 
     /// <summary>The request was rejected.</summary>
     /// <param name="Reason">The reason.</param>
@@ -123,7 +126,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             var bytes = await response.Content.ReadAsByteArrayAsync(token);
             return response.StatusCode is HttpStatusCode.OK or HttpStatusCode.Created
                 ? Read(bytes)
-                : ReadFailure(url, response.StatusCode, bytes);
+                : ReadFailure(url, response, bytes);
         }
         // A cancellation that the caller did not request is the HTTP client's timeout.
         catch (Exception lost)
@@ -151,8 +154,10 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         }
     }
 
-    private static MembersReply ReadFailure(Uri url, HttpStatusCode status, byte[] bytes)
+    private static MembersReply ReadFailure(Uri url, HttpResponseMessage response, byte[] bytes)
     {
+        var status = response.StatusCode;
+        var session = response.Headers.TryGetValues("Raft-Session", out var values) ? values.First() : null;
         ProblemBody? problem = null;
         try
         {
@@ -167,7 +172,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
         // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true }
-            ? new MembersReply.Retryable(why)
+            ? new MembersReply.Retryable(why, ByNode: problem?.Code is not null, session)
             : new MembersReply.Rejected(why, ByNode: problem?.Code is not null);
     }
 }

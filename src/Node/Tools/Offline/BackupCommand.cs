@@ -25,7 +25,7 @@ internal static partial class BackupCommand
                raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--scratch FOLDER] [--json]
                raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
                    [--http URL] [--peer HOST:PORT] [--cluster NAME]
-                   [--raise-revision | --keep-revision] [--rows-later] [--replace-site] [--json]
+                   [--raise-revision | --keep-revision | --skip-revisions] [--rows-later] [--replace-site] [--json]
                raftcluster-node backup rows FILE
 
           list       prints the revisions and times that an archive can restore
@@ -42,6 +42,7 @@ internal static partial class BackupCommand
         --identity FILE has age's private keys for encrypted backups, and may be repeated.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
+        --skip-revisions continues above them too, so that no lost ETag matches, and keeps the history.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
         """;
@@ -162,7 +163,7 @@ internal static partial class BackupCommand
             "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
             _ => (
                 [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
-                ["--rows-later", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep]
+                ["--rows-later", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep, RevisionRaise.Skip]
             ),
         };
         return OfflineArguments.Read(
@@ -345,6 +346,7 @@ internal static partial class BackupCommand
         restore = new BackupRestore(data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"])
         {
             RaisesRevision = raises,
+            SkipsRevisions = arguments.Has(RevisionRaise.Skip),
             RowsLater = arguments.Has("--rows-later"),
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };

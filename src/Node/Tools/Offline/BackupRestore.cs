@@ -33,6 +33,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// </summary>
     public bool? RaisesRevision { get; init; }
 
+    /// <summary>Whether to continue above those revisions with the history, in place of a raise.</summary>
+    public bool SkipsRevisions { get; init; }
+
     /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
     public bool RowsLater { get; init; }
 
@@ -120,18 +123,17 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         // given out the fence 150, which the new one must not repeat. So RevisionRaise.Run either raises the revision,
         // or stores an offset that is added to new ids. It also records that etcd's clients have used the cluster. An
         // old state version has no offset, so without a raise or such clients there is nothing to write.
-        var raises = RaisesRevision ?? last.EtcdClients;
-        var movesIds = RevisionRaise.KeepsIdsApart(raises, last.StateVersion);
-        var changesRows = movesIds || last.EtcdClients;
-        var start = changesRows
-            ? RevisionRaise.Run(
-                rowsFolder,
-                last.EtcdClients,
-                raises,
-                TimeProvider.System.GetUtcNow(),
-                last.StateVersion
-            )
-            : position;
+        var raises = SkipsRevisions || (RaisesRevision ?? last.EtcdClients);
+        var (start, stateVersion, now) = (position, last.StateVersion, TimeProvider.System.GetUtcNow());
+        if (SkipsRevisions)
+        {
+            start = RevisionRaise.SkipRevisions(rowsFolder, last.EtcdClients, now);
+            stateVersion = Math.Max(stateVersion, EntryFormats.OfSkippedRevisions);
+        }
+        else if (RevisionRaise.KeepsIdsApart(raises, stateVersion) || last.EtcdClients)
+        {
+            start = RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now, stateVersion);
+        }
 
         // 4. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
         await CreateLogAsync(log, start, last.CurrentTerm).ConfigureAwait(false);
@@ -143,11 +145,11 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Reason: ""
         );
         pointer.Write(disk, folder.Path);
-        if (last.StateVersion > 0)
+        if (stateVersion > 0)
         {
             // Store the state version with the members, so that an older release neither opens these rows nor joins.
             var self = Recovery.MemberAt(Node, Http, Peer);
-            var members = ClusterConfiguration.Initial([self]).WithStateVersion(last.StateVersion);
+            var members = ClusterConfiguration.Initial([self]).WithStateVersion(stateVersion);
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
         }
 

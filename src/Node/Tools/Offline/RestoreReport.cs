@@ -85,12 +85,19 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         VerifiedBackup.Print(output, restored.Leaderless);
         if (raisedTo is { } raised)
         {
-            output.WriteLine(RevisionRaise.Describe(raised));
+            output.WriteLine(
+                restore.SkipsRevisions ? RevisionRaise.DescribeSkip(raised) : RevisionRaise.Describe(raised)
+            );
         }
         else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
         {
             // Without a raise, an old state version lets the new cluster reuse the old one's fences and lease ids.
             output.WriteLine(RevisionRaise.IdReuseWarning);
+        }
+
+        if (raisedTo is null && chain.Last.StateVersion < StateMachine.EntryFormats.OfOffsetKeys)
+        {
+            output.WriteLine(RevisionRaise.KeyReuseWarning);
         }
 
         // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may

@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// 101 to 150. After a raise it gets the error "compacted", which makes it read everything again.
 /// <para>
 /// Lease ids and fences derive from revisions too, and must not repeat. If the revision and the history are kept, only
-/// those ids are moved, by an offset. That offset is a note: a small replicated value outside the rows.
+/// those ids and generated keys are moved, by an offset. That offset is a note: a small replicated value outside the
+/// rows.
 /// </para>
 /// </summary>
 internal static class RevisionRaise
@@ -25,6 +26,14 @@ internal static class RevisionRaise
 
     /// <summary>Keeps the revision and the history, even if etcd clients have used the cluster.</summary>
     public const string Keep = "--keep-revision";
+
+    /// <summary>Raises the revision and keeps the history. Only a restore takes it.</summary>
+    public const string Skip = "--skip-revisions";
+
+    /// <summary>The warning for a restored cluster whose nodes add no offset to generated keys.</summary>
+    public const string KeyReuseWarning =
+        $"below state version 7 generated keys may be given out a second time: if a table has \"key\":\"revision\", "
+        + $"do this with {Skip}";
 
     /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
     public const string IdReuseWarning =
@@ -41,7 +50,7 @@ internal static class RevisionRaise
     /// <summary>How much of the log is read at a time.</summary>
     private const int ReadBytes = 4 << 20;
 
-    /// <summary>Reads the two switches.</summary>
+    /// <summary>Reads the switches, which exclude each other.</summary>
     /// <param name="arguments">The command's arguments.</param>
     /// <param name="raises">Whether to raise; null if neither switch is given.</param>
     /// <returns>A usage error, or null.</returns>
@@ -53,13 +62,20 @@ internal static class RevisionRaise
             raises = arguments.Has(Raise);
         }
 
-        return arguments.Has(Raise) && arguments.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
+        var given = Array.FindAll([Raise, Keep, Skip], arguments.Has);
+        return given.Length > 1 ? $"{given[0]} and {given[1]} exclude each other" : null;
     }
 
     /// <summary>The message that reports a raised revision.</summary>
     public static string Describe(long raisedTo) =>
         FormattableString.Invariant(
             $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again"
+        );
+
+    /// <summary>The message that reports skipped revisions.</summary>
+    public static string DescribeSkip(long skippedTo) =>
+        FormattableString.Invariant(
+            $"the revision continues at {skippedTo}, and the history stays: no lost ETag matches"
         );
 
     /// <summary>
@@ -153,6 +169,30 @@ internal static class RevisionRaise
         return rows.Applied;
     }
 
+    /// <summary>Raises the revision of rows that have no log yet, and keeps their history.</summary>
+    /// <returns>The applied position afterwards.</returns>
+    public static AppliedPosition SkipRevisions(string folder, bool hasEtcdClients, DateTimeOffset now)
+    {
+        long target;
+        using (var rows = RowStore.Open(folder))
+        {
+            byte[][] changes;
+            using (var view = rows.Read())
+            {
+                target = TargetOf(view, now);
+                Transaction[] etcd = hasEtcdClients ? [Notes.RecordEtcdClients] : [];
+                var transactions = etcd.Concat(SubscriptionMoves(view, target));
+                changes = [Notes.EncodeIdOffset(0), .. transactions.Select(one => EntryCodec.EncodeTransaction(one))];
+            }
+
+            Apply(rows, changes);
+        }
+
+        using var replay = HistoryReplay.Open(folder);
+        replay.SkipTo(target);
+        return replay.Position;
+    }
+
     /// <summary>
     /// Whether the new cluster is certain not to reuse a fence or a lease id of the old one. That needs a raised
     /// revision, or a state version whose nodes add the offset to their ids.
@@ -166,20 +206,30 @@ internal static class RevisionRaise
     {
         using var view = rows.Read();
         var offset = Notes.IdOffsetOf(view);
-        // An earlier restore may have set an offset. The target must then be above the ids too, not only the revisions.
-        var target = TargetOf(rows.Applied with { Revision = rows.Applied.Revision + offset }, now);
+        var target = TargetOf(view, now);
         if (!raises)
         {
             // An id is the revision plus the offset, so this offset continues the ids at the target. The nodes of an
             // older state version know no offset, so nothing is written for them.
-            return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
+            var shift = Notes.EncodeIdOffset(target - rows.Applied.Revision);
+            return stateVersion switch
+            {
+                >= EntryFormats.OfOffsetKeys => [shift, Notes.EncodeOffsetKeys()],
+                >= Notes.FirstWithIdOffset => [shift],
+                _ => [],
+            };
         }
 
         var raise = KubernetesKeyTransactions(view)
-            .Concat(RaiseTransactions(view, target))
+            .Concat(SubscriptionMoves(view, target))
+            .Append(Compaction.Of(target, raises: true))
             .Select(one => EntryCodec.EncodeTransaction(one));
         return offset == 0 ? [.. raise] : [Notes.EncodeIdOffset(0), .. raise];
     }
+
+    // An earlier restore may have set an offset. The target must then be above the ids too, not only the revisions.
+    private static long TargetOf(IRowReader view, DateTimeOffset now) =>
+        TargetOf(view.Position with { Revision = view.Position.Revision + Notes.IdOffsetOf(view) }, now);
 
     /// <summary>
     /// Creates Kubernetes' compaction key if it is missing. A running kube-apiserver panics when that key is gone, and
@@ -198,10 +248,10 @@ internal static class RevisionRaise
     }
 
     /// <summary>
-    /// The transactions that raise the revision, which drops all older history. Subscriptions without a backlog are
-    /// first moved past the new revision. The others are lost, because their undelivered events are dropped.
+    /// The transactions that move the subscriptions without a backlog past the new revision. The others are lost if the
+    /// history is dropped, with their undelivered events.
     /// </summary>
-    private static Transaction[] RaiseTransactions(IRowReader view, long target)
+    private static Transaction[] SubscriptionMoves(IRowReader view, long target)
     {
         // Reached is where a subscription continues to read. SaveProgress must name the revision of its definition.
         var moves =
@@ -216,7 +266,7 @@ internal static class RevisionRaise
             select Transaction.Of(
                 new Operation.SaveProgress(name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision)
             );
-        return [.. moves, Compaction.Of(target, raises: true)];
+        return [.. moves];
     }
 
     private static void Apply(RowStore rows, byte[][] transactions) =>

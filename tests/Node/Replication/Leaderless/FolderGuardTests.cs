@@ -55,6 +55,24 @@ public sealed class FolderGuardTests
     }
 
     [Fact]
+    public async Task Copy_of_another_members_folder_writes_under_an_id_of_its_own()
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("k", "1", _all);
+        await copies[1].StopAsync();
+        await copies[3].LoseDiskAsync();
+        FolderCopy.Make(Path.Combine(copies[1].Data, "leaderless"), Path.Combine(copies[3].Data, "leaderless"));
+
+        copies[1].Begin();
+        copies[3].Begin();
+
+        Assert.NotEqual(copies[1].Node.Local.Open().Origin, copies[3].Node.Local.Open().Origin);
+        await copies[3].Logged.WhenLoggedAsync("is a copy of that of n1");
+        await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
+        Assert.Equal("1", await copies[3].ValueAsync("k", _all));
+    }
+
+    [Fact]
     public async Task Old_folder_is_noticed_after_it_has_written_and_restarted_alone()
     {
         await using var cluster = await TestPlacement.StartAsync(2, 2, n: 2);

@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Core.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
@@ -26,6 +27,7 @@ public sealed class RestoredIdTests : IDisposable
     [Theory]
     [InlineData("--keep-revision")]
     [InlineData("--raise-revision")]
+    [InlineData("--skip-revisions")]
     public async Task Each_restore_goes_on_above_the_ids_of_the_one_before(string second)
     {
         using (var store = RowStore.Open(_folder.Sub("store")))
@@ -52,6 +54,7 @@ public sealed class RestoredIdTests : IDisposable
     [Theory]
     [InlineData(5, false)]
     [InlineData(6, true)]
+    [InlineData(7, true)]
     public async Task Recovery_shifts_the_ids_unless_older_members_could_not(int stateVersion, bool shifts)
     {
         var data = _folder.Sub("data");
@@ -70,6 +73,106 @@ public sealed class RestoredIdTests : IDisposable
         Assert.Equal((shifts, fence), (fence > Year2020, Acquire(joined).Fence));
         Assert.Equal(!shifts, said.Contains("--raise-revision", StringComparison.Ordinal));
         Assert.Equal(stateVersion, storage.Newest.Configuration.StateVersion);
+        var key = GenerateKey(storage.Rows);
+        Assert.Equal((stateVersion >= 7, key), (key > Year2020, GenerateKey(joined)));
+    }
+
+    [Theory]
+    [InlineData(7, "--keep-revision")]
+    [InlineData(7, "--raise-revision")]
+    [InlineData(6, "--skip-revisions")]
+    public async Task Generated_keys_go_on_above_those_of_the_lost_cluster(int stateVersion, string option)
+    {
+        using (var store = RowStore.Open(_folder.Sub("store")))
+        {
+            Assert.Equal(1, GenerateKey(store));
+            await SaveAsync(store, "first", stateVersion);
+        }
+
+        await using var restored = await RestoreAsync("first", option);
+
+        var key = GenerateKey(restored.Rows);
+        using var rows = restored.Rows.Read();
+        Assert.InRange(key, Year2020, LargestSafe);
+        Assert.Equal((key, 7), (Notes.LastGeneratedKeyOf(rows), restored.Newest.Configuration.StateVersion));
+    }
+
+    [Fact]
+    public async Task Skipped_revisions_leave_the_history_readable_and_countable()
+    {
+        using (var store = RowStore.Open(_folder.Sub("store")))
+        {
+            // More revisions than the change log reads without a cursor.
+            Enumerable.Range(1, 10).ToList().ForEach(value => store.Do(Entries.Put("page", $"{value}")));
+            await SaveAsync(store, "first");
+        }
+
+        await using var restored = await RestoreAsync("first", "--skip-revisions");
+        var (after, skippedTo) = (restored.Rows, restored.Rows.Applied.Revision);
+        after.Do(Entries.Put("page", "new"));
+
+        Assert.InRange(skippedTo, Year2020, LargestSafe);
+        Assert.Equal(("3", "10"), (after.Value("page", revision: 3), after.Value("page", revision: 11)));
+        Assert.IsType<Outcome.Rejected>(after.Do(Entries.Put("page", when: Precondition.RevisionIn([11])))[0]);
+        Assert.Equal([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, skippedTo, skippedTo + 1], RevisionsFrom(1));
+        Assert.Equal([10, skippedTo, skippedTo + 1], RevisionsFrom(10));
+        Assert.Equal([skippedTo, skippedTo + 1], RevisionsFrom(500));
+        await Eventually.HoldsAsync(
+            "the index counts the rows",
+            () =>
+            {
+                using var rows = after.Read();
+                return rows.CountFromIndex("kv", KeyRange.All, rows.Position.Revision) == 1;
+            }
+        );
+
+        // A compaction may end among the skipped revisions, and a backup of the result can be restored.
+        after.Do(new Operation.Compact(500));
+        after.SweepHistory(long.MaxValue, TestContext.Current.CancellationToken);
+        Assert.Equal([skippedTo, skippedTo + 1], RevisionsFrom(500));
+        await SaveAsync(after, "second");
+        await using var again = await RestoreAsync("second");
+        Assert.Equal("10", again.Rows.Value("page", revision: 500));
+
+        List<long> RevisionsFrom(long first)
+        {
+            using var rows = after.Read();
+            using var changes = rows.Changes(new ChangePosition(first));
+            List<long> revisions = [];
+            while (changes.NextTransaction())
+            {
+                revisions.Add(changes.Revision);
+            }
+
+            return revisions;
+        }
+    }
+
+    [Fact]
+    public async Task Open_feed_crosses_skipped_revisions_and_an_increment_does_not()
+    {
+        using (var store = RowStore.Open(_folder.Sub("store")))
+        {
+            store.Do(Entries.Put("before"));
+            await SaveAsync(store, "first");
+        }
+
+        await using var restored = await RestoreAsync("first", "--skip-revisions");
+        restored.Rows.Do(Entries.Put("after"));
+        var last = restored.Rows.Checkpoint(_folder.Sub("snapshot")).Revision;
+        await using var joined = await TestNode.LeaderAsync();
+        using var feed = await FeedReader.OpenAsync(joined.Http, "?from=1", lines: true);
+        _ = await feed.NextAsync();
+
+        joined.Consensus.SwitchTo(_folder.Sub("snapshot"));
+
+        Assert.Collection(
+            await feed.TakeAsync(2),
+            first => Assert.StartsWith("1: insert ", first, StringComparison.Ordinal),
+            second => Assert.StartsWith($"{last}: insert ", second, StringComparison.Ordinal)
+        );
+        Assert.Equal(410, (await joined.GetAsync("/v1/snapshot?since=1")).Status);
+        Assert.Equal(200, (await joined.GetAsync($"/v1/snapshot?since={last - 1}")).Status);
     }
 
     [Theory]
@@ -131,6 +234,13 @@ public sealed class RestoredIdTests : IDisposable
         Assert.Contains("NUL", answer.Text, StringComparison.Ordinal);
     }
 
+    private static long GenerateKey(RowStore rows)
+    {
+        var outcome = rows.Do(new Operation.Put("orders", default, "{}"u8.ToArray(), null, KeyIsRevision: true));
+        var written = Assert.IsType<OperationResult.Written>(Assert.IsType<Outcome.Transacted>(outcome).Results[0]);
+        return long.Parse(written.Key.Span, System.Globalization.CultureInfo.InvariantCulture);
+    }
+
     private static OperationResult.LockHeld Acquire(RowStore rows)
     {
         var outcome = rows.Do(new Operation.AcquireLock("jobs", "me", 1000, Queue: false, ImmutableArray<Guard>.Empty));
@@ -147,8 +257,8 @@ public sealed class RestoredIdTests : IDisposable
         return output.ToString();
     }
 
-    private async Task SaveAsync(RowStore store, string name) =>
-        await BackupFiles.FullAsync(store, _folder.Sub($"{name}.copy"), _folder.Sub(name), stateVersion: 6);
+    private async Task SaveAsync(RowStore store, string name, int stateVersion = 6) =>
+        await BackupFiles.FullAsync(store, _folder.Sub($"{name}.copy"), _folder.Sub(name), stateVersion: stateVersion);
 
     private async Task<NodeStorage> RestoreAsync(string name, params string[] words)
     {

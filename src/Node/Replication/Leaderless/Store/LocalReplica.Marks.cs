@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -25,6 +26,7 @@ internal sealed partial class LocalReplica
     private static readonly byte[] _runsKey = "runs"u8.ToArray();
     private static readonly byte[] _firstRunKey = "born"u8.ToArray();
     private static readonly byte[] _marksKey = "marks"u8.ToArray();
+    private static readonly byte[] _nodeKey = "node"u8.ToArray();
     private static readonly byte[] _droppedKey = "dropped"u8.ToArray();
 
     /// <summary>Its value is one byte: 1 while <see cref="HasNeverMetPeer"/> is true, and then 0.</summary>
@@ -43,6 +45,9 @@ internal sealed partial class LocalReplica
 
     /// <summary>How far this replica has written. All of that is on disk.</summary>
     public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _lastRowWrite));
+
+    /// <summary>The other node whose folder this was until it was opened; null if it was not another's.</summary>
+    public string? CopiedFrom { get; private set; }
 
     /// <summary>The other members' marks, as <see cref="StorePeerMarksAsync"/> stored them.</summary>
     public byte[] StoredPeerMarks => _store.FindMetadata(_marksKey) ?? [];
@@ -222,6 +227,27 @@ internal sealed partial class LocalReplica
         _firstRunId = BitConverter.ToUInt64(firstRunId);
         Origin = BitConverter.ToUInt64(origin);
         HasNeverMetPeer = _store.FindMetadata(_neverMetPeerKey) is [1];
+    }
+
+    /// <summary>
+    /// Makes the folder a node's own. A copy of another node's continues as a new disk, because two replicas with one
+    /// origin would take each other's writes for their own.
+    /// </summary>
+    private void Claim(string node)
+    {
+        var owner = _store.FindMetadata(_nodeKey) is { } name ? Encoding.UTF8.GetString(name) : null;
+        if (owner == node)
+        {
+            return;
+        }
+
+        if (owner is not null)
+        {
+            Renew(firstRunId: _runs[^1].Id);
+            CopiedFrom = owner;
+        }
+
+        StoreMetadata(_nodeKey, Encoding.UTF8.GetBytes(node));
     }
 
     /// <summary>One time that the folder was opened, with the last entry that its log had then.</summary>

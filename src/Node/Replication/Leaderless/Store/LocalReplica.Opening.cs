@@ -24,12 +24,14 @@ internal sealed partial class LocalReplica
     /// <param name="failed">Called when the store has failed, so that the process must end.</param>
     /// <param name="name">The name of its folder; another than the default for one that was set aside.</param>
     /// <param name="environment">A simulation's log, store and scheduler; null for the real ones.</param>
+    /// <param name="node">The node that will write to it; null if it is only read.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalReplica Open(
         string dataFolder,
         Action<StorageException> failed,
         string name = FolderName,
-        ReplicaEnvironment? environment = null
+        ReplicaEnvironment? environment = null,
+        string? node = null
     )
     {
         environment ??= ReplicaEnvironment.Real;
@@ -55,6 +57,11 @@ internal sealed partial class LocalReplica
             // Store that the folder was opened once more (a run), by which a later rollback is detected. A new replica
             // also gets its id (Origin) here.
             replica.StartRun();
+            if (node is not null)
+            {
+                replica.Claim(node);
+            }
+
 #if CHAOS
             // A deliberate bug, which the chaos tests must detect: a replica that has lost its rows keeps its id.
             replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)

@@ -77,7 +77,7 @@ internal sealed partial class LocalReplicaManager
                 );
             }
 
-            return LocalReplica.Open(options.Data, Fail, environment: options.Environment);
+            return LocalReplica.Open(options.Data, Fail, environment: options.Environment, node: options.Node);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length > 1)
         {
@@ -90,7 +90,7 @@ internal sealed partial class LocalReplicaManager
     {
         var aside = SetAside(folder);
         LogSetAside(logger, reason, aside);
-        return LocalReplica.Open(options.Data, Fail, environment: options.Environment);
+        return LocalReplica.Open(options.Data, Fail, environment: options.Environment, node: options.Node);
     }
 
     /// <summary>
@@ -105,6 +105,14 @@ internal sealed partial class LocalReplicaManager
 
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
+
+    [LoggerMessage(
+        1915,
+        LogLevel.Warning,
+        "this node's folder of the tables without a leader is a copy of that of {Node}. It keeps the rows, and counts "
+            + "for no read until the others have filled it"
+    )]
+    private static partial void LogCopied(ILogger logger, string node);
 
     [LoggerMessage(
         1911,

@@ -129,6 +129,10 @@ internal sealed partial class LocalReplicaManager(
     private LocalReplica OpenAndPrepare()
     {
         var replica = OpenFolder();
+        if (replica.CopiedFrom is { } other)
+        {
+            LogCopied(logger, other);
+        }
 
         // The folder names a former history if it was last written before a recovery or a restore of the cluster.
         // FolderGuard later decides which tables of such a folder remain.

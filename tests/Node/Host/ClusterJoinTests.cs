@@ -1,0 +1,75 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Host;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Platform.Security;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Node.Host;
+
+/// <summary>Empty nodes with both <c>--members</c> and <c>--join</c> look for their cluster.</summary>
+public sealed class ClusterJoinTests
+{
+    private readonly ImmutableArray<Member> _members = TestNode.Members(3);
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Empty_majority_waits_for_the_restored_node(bool leads)
+    {
+        var (second, third) = (new LogLines(), new LogLines());
+        Task<Uri?>[] found = [FindAsync(_members[1], second), FindAsync(_members[2], third)];
+        await second.WhenLoggedAsync("a response from n1, which");
+        await third.WhenLoggedAsync("a response from n1, which");
+
+        await using var restored = await TestNode.StartAsync(
+            _members[0],
+            [_members[0]],
+            history: new History(ClusterId: 7, Epoch: 2),
+            beforeListening: consensus => consensus.Do(Entries.Put("a"))
+        );
+        if (leads)
+        {
+            restored.Consensus.Lead();
+        }
+
+        Assert.All(await Task.WhenAll(found), url => Assert.Equal(_members[0].Url, url));
+    }
+
+    [Fact]
+    public async Task Cluster_is_new_once_all_members_respond_without_one()
+    {
+        var log = new LogLines();
+        var found = FindAsync(_members[2], log);
+        await using var first = await TestNode.StartAsync(_members[0], _members);
+        await log.WhenLoggedAsync("a response from n2, which");
+
+        await using var second = await TestNode.StartAsync(_members[1], _members);
+
+        Assert.Null(await found);
+    }
+
+    [Fact]
+    public async Task First_start_majority_waits_for_nobody() =>
+        Assert.Null(await FindAsync(_members[2], new LogLines(), ("first-start", "majority")));
+
+    private Task<Uri?> FindAsync(Member self, LogLines log, params (string, string)[] specified) =>
+        ClusterJoin.FindAsync(
+            new NodeOptions
+            {
+                Node = self.Id,
+                Data = "unused",
+                Http = self.Url,
+                Peer = self.Peer,
+                Members = _members,
+                Join = _members[0].Url,
+                ClusterId = TestNode.ClusterId,
+                SpecifiedValues = [.. specified],
+            },
+            TimeProvider.System,
+            log,
+            TestContext.Current.CancellationToken
+        );
+}
