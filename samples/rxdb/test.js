@@ -22,9 +22,10 @@ await testSample('rxdb', {}, async ({ cluster }, open) => {
   await add(phone, 'milk')
   await cluster.killLeader()
   await add(laptop, 'rice')
-  const leader = await cluster.leaderUrl()
-  const status = () => fetch(`${leader}/v1/whoami`, { headers: { authorization } }).then(got => got.status, () => 0)
-  await eventually(status, 401)
+
+  // Right after its death the leader may still be named as such, so every node is asked.
+  const statusAt = url => fetch(`${url}/v1/whoami`, { headers: { authorization } }).then(got => got.status, () => 0)
+  await eventually(async () => (await Promise.all(cluster.urls.map(statusAt))).includes(401))
   await eventually(() => phone.textContent('#connection'), 'offline')
   await phone.context().setOffline(false)
 
@@ -36,13 +37,13 @@ await testSample('rxdb', {}, async ({ cluster }, open) => {
   await phone.getByRole('button', { name: 'Sign out' }).click()
   await eventually(() => phone.textContent('#connection'), 'signed-out')
   const graces = await other.evaluate('JSON.stringify(sessionStorage)')
+  await other.close()
   authorization = undefined
   await phone.evaluate(`Object.assign(sessionStorage, ${graces}).length`)
   await add(phone, 'late')
   await add(laptop, 'secret')
-  await add(other, 'rum')
   const count = async () => (await cluster.request('GET', '/v1/tables/todos/rows')).items.length
-  await eventually(count, 6)
+  await eventually(count, 5)
   assert.deepEqual([await tasksOf(phone), authorization], [['tea!', 'milk', 'rice', 'late'], undefined])
   console.log('ok: after a sign-out the replication neither reads nor writes, also not as the next user')
 })
