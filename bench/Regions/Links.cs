@@ -1,6 +1,8 @@
 namespace RaftCluster.Bench.Regions;
 
-/// <summary>The links between three nodes, of which the first leads, and the least times that follow from them.</summary>
+/// <summary>
+/// The links between three nodes, of which the first leads, and the least times that follow from them.
+/// </summary>
 /// <param name="RoundTrips">In milliseconds: first to second, first to third, and second to third.</param>
 /// <param name="Megabits">The rate of each direction of each link, in Mbit/s.</param>
 /// <param name="LossPerThousand">How many packets of a thousand are lost.</param>

@@ -67,7 +67,9 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
         }
     }
 
-    /// <summary>The cells of a call: its median, that as a multiple of the least, the 99th percentile, and errors.</summary>
+    /// <summary>
+    /// The cells of a call: its median, that as a multiple of the least, the 99th percentile, and errors.
+    /// </summary>
     public string CellsOf(RegionCall call)
     {
         var all = _samples.Where(sample => sample.Call == call).Select(sample => sample.Ms).ToList();

@@ -46,7 +46,9 @@ internal sealed class CommandContext(
     /// <summary><see cref="Nodes"/> in the format of RAFT_ENDPOINTS.</summary>
     internal string Endpoints => string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
 
-    /// <summary>The timeout of a step: <c>--timeout</c> if the user specified it, and otherwise the step's own.</summary>
+    /// <summary>
+    /// The timeout of a step: <c>--timeout</c> if the user specified it, and otherwise the step's own.
+    /// </summary>
     internal TimeSpan TimeoutOr(TimeSpan usual) => IsTimeoutSpecified ? Timeout : usual;
 
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>

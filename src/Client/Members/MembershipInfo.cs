@@ -41,7 +41,9 @@ public sealed record ListedMember
     /// <summary>How the member is promoted to a voter: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
     public string? Promote { get; init; }
 
-    /// <summary>How much it is preferred as the leader, from 0 to 1000; null if the cluster has no priorities.</summary>
+    /// <summary>
+    /// How much it is preferred as the leader, from 0 to 1000; null if the cluster has no priorities.
+    /// </summary>
     public int? Priority { get; init; }
 
     /// <summary>The base URL of its HTTP API.</summary>

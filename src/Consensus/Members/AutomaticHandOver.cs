@@ -5,7 +5,9 @@ using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Members;
 
-/// <summary>Shows <see cref="HandOverRules"/> what the leader knows of the voters, and hands over as they decide.</summary>
+/// <summary>
+/// Shows <see cref="HandOverRules"/> what the leader knows of the voters, and hands over as they decide.
+/// </summary>
 internal sealed partial class AutomaticHandOver(
     ConsensusOptions options,
     MembershipRules health,

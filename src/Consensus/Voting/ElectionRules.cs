@@ -251,7 +251,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
 
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {
-        // When a whole cluster starts, the voter of rank 0 need not wait for the timeout. It holds a roll call: a pre-vote
+        // When a whole cluster starts, rank 0 need not wait for the timeout. It holds a roll call: a pre-vote
         // in which all voters must agree, because one that does not respond may be the leader.
         var neverKnewLeader = view.LastContactAt is null && _lastLed is null;
         var isDue = now >= dueAt;

@@ -56,7 +56,7 @@ internal sealed class ModelCluster : ISimulatedCluster
     }
 
     /// <summary>
-    /// Runs a seed with unequal priorities, and perhaps a low disk. After the faults, the best voter must lead and stay.
+    /// Runs a seed with unequal priorities, and perhaps a low disk. After the faults, the best voter must lead.
     /// </summary>
     public static async Task<History> RunWithPrioritiesAsync(int seed)
     {

@@ -27,7 +27,9 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         IsRepeatable: true
     );
 
-    /// <summary>Keeps leases alive until the client ends the stream. It responds in the order of the requests.</summary>
+    /// <summary>
+    /// Keeps leases alive until the client ends the stream. It responds in the order of the requests.
+    /// </summary>
     public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
