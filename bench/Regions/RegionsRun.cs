@@ -44,12 +44,11 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
     /// <param name="behind">How many bytes the farthest node must catch up; 0 to skip that.</param>
     public async Task MeasureAsync(int clients, TimeSpan duration, long behind)
     {
+        network.IsBypassed = true;
         await servers.StartAsync(stop);
         await servers.ReadyAsync(stop);
-        if (await servers.LeaderAsync(stop) != Leader)
-        {
-            await servers.TransferAsync(Leader, stop);
-        }
+        await Until.SoonAsync("the first node leads", [], MakeFirstLeadAsync, TimeSpan.FromMinutes(1), stop);
+        network.IsBypassed = false;
 
         await LoadAsync(clients, _warmUp);
         _samples.Clear();
@@ -92,6 +91,25 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
     public void Dispose() => _client.Dispose();
 
     private string NewKey() => string.Create(CultureInfo.InvariantCulture, $"k{Interlocked.Increment(ref _keys)}");
+
+    private async Task<bool> MakeFirstLeadAsync()
+    {
+        if (await servers.LeaderAsync(stop) == Leader)
+        {
+            return true;
+        }
+
+        try
+        {
+            await servers.TransferAsync(Leader, stop);
+        }
+        catch (IOException)
+        {
+            // The node may not have caught up yet, or was elected later than the old leader waited.
+        }
+
+        return false;
+    }
 
     // All calls run at once, so that each is measured while others write and read.
     private Task LoadAsync(int clients, TimeSpan duration)
