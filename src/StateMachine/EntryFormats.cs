@@ -173,6 +173,12 @@ public static class EntryFormats
     public const byte OfImports = 5;
 
     /// <summary>
+    /// The oldest format whose readers know a backup's compressed pieces, and the time at which it had read the tables
+    /// without a leader.
+    /// </summary>
+    public const byte OfNewBackupParts = 7;
+
+    /// <summary>
     /// The oldest entry format whose readers can all open the newest format (3) of the row store on disk.
     /// </summary>
     public const byte OfNewestStore = 4;

@@ -64,6 +64,10 @@ internal static class BackupCommand
         {
             Description = "Verifies only the checksums, without restoring the rows.",
         };
+        var all = new Option<bool>("--all")
+        {
+            Description = "First verifies the checksums of every file of an archive, also those that a restore skips.",
+        };
         var scratch = new Option<string?>("--scratch")
         {
             Description =
@@ -78,6 +82,7 @@ internal static class BackupCommand
         {
             files,
             quick,
+            all,
             scratch,
         };
         var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
@@ -94,6 +99,7 @@ internal static class BackupCommand
                             .. context.Parsed.GetRequiredValue(files).Select(ArchiveOptions.ToArgument),
                             .. archive.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(quick) ? ["--quick"] : []),
+                            .. (string[])(context.Parsed.GetValue(all) ? ["--all"] : []),
                             .. OptionalArgument(
                                 "--scratch",
                                 context.Parsed.GetValue(scratch) is { } folder ? Path.GetFullPath(folder) : null

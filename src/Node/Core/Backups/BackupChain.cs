@@ -270,6 +270,15 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             reader.ReadFiles(file => CreateFile(folder, file, FileMode.CreateNew));
         }
 
+        if (reader.LeaderlessReadAt is { } readAt && readAt > target.Time)
+        {
+            throw new BackupException(
+                $"{name} has rows of tables without a leader from up to {Archive.RestorableRange.Format(readAt)}, "
+                    + $"which is after {target}: only an earlier backup, a later time or --to-revision can be used",
+                ExitCode.Usage
+            );
+        }
+
         foreach (var file in header.Files)
         {
             using var written = disk.Open(Path.Combine(folder, file.Name), DiskOpen.ReadWrite);
@@ -304,11 +313,13 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     private void Apply(string name, BackupReader reader, string folder, HistoryReplay store)
     {
         var leaderlessRows = Path.Combine(folder, ReplicasFile.Name);
-        if (!reader.Header.IsSegment && target.Excludes(reader.Header) && File.Exists(leaderlessRows))
+        var earlierRows = Path.Combine(folder, ReplicasFile.Earlier);
+        var mayEndAfterTarget = !reader.Header.IsSegment && (target.Time is not null || target.Excludes(reader.Header));
+        if (mayEndAfterTarget && File.Exists(leaderlessRows))
         {
-            // The restore stops inside this increment, which lacks the tables without a leader that were dropped after
-            // that point. So keep the rows from the backup before it too.
-            File.Move(leaderlessRows, Path.Combine(folder, ReplicasFile.Earlier));
+            // If the restore stops inside this increment, that lacks the tables without a leader that were dropped
+            // after that point. So keep the rows from the backup before it too.
+            File.Move(leaderlessRows, earlierRows, overwrite: true);
         }
 
         // An increment has all rows of tables without a leader, so it overwrites the earlier file.
@@ -327,5 +338,36 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         {
             throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
         }
+
+        if (!reader.Header.IsSegment && (reader.LeaderlessReadAt ?? reader.Header.CreatedAt) > target.Time)
+        {
+            reader.Dispose();
+            KeepEarlierRows(leaderlessRows, earlierRows);
+        }
+        else if (mayEndAfterTarget && !target.Excludes(reader.Header))
+        {
+            File.Delete(earlierRows);
+        }
+    }
+
+    /// <summary>
+    /// Discards an increment's rows of tables without a leader, because they may have writes from after the target's
+    /// time. The increment has then given only revisions, and counts as a segment.
+    /// </summary>
+    private void KeepEarlierRows(string leaderlessRows, string earlierRows)
+    {
+        if (!File.Exists(leaderlessRows) && !File.Exists(earlierRows))
+        {
+            return;
+        }
+
+        File.Delete(leaderlessRows);
+        if (File.Exists(earlierRows))
+        {
+            File.Move(earlierRows, leaderlessRows);
+        }
+
+        Backups.RemoveAt(Backups.Count - 1);
+        Segments++;
     }
 }

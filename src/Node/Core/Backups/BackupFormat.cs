@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Core.Backups;
 /// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
 ///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of an increment's changes
 ///        | 3, length:u32, bytes, SHA-256 of the bytes                           a piece of the leaderless tables' rows
+///        | 4, length:u32, bytes, SHA-256 of the bytes                           like 2, compressed with Brotli
+///        | 5, length:u32, time:i64, SHA-256 of the time                         when the last of 3 had been read
 /// end    = 0, SHA-256 of everything before
 /// </code>
 /// Numbers are little-endian.
@@ -45,6 +47,8 @@ internal static class BackupFormat
     public const byte File = 1;
     public const byte Piece = 2;
     public const byte LeaderlessPiece = 3;
+    public const byte CompressedPiece = 4;
+    public const byte LeaderlessTime = 5;
 
     /// <summary>The file extension of backups.</summary>
     public const string Suffix = ".raftbackup";

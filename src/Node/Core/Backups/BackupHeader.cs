@@ -126,6 +126,13 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool HasLeaderlessRows => Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces;
 
+    /// <summary>
+    /// Whether it may have the parts 4 and 5. They need no new format, because an older node rejects the state version,
+    /// and clients read only the header.
+    /// </summary>
+    [JsonIgnore]
+    public bool AllowsNewParts => StateVersion >= EntryFormats.OfNewBackupParts;
+
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
     public int Format =>

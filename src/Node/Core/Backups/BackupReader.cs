@@ -1,7 +1,10 @@
+using System.Buffers;
 using System.Buffers.Binary;
+using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Core.Backups;
 
@@ -44,6 +47,12 @@ internal sealed class BackupReader : IDisposable
 
     /// <summary>Whether the end was reached, and its checksum matched.</summary>
     public bool IsAtEnd { get; private set; }
+
+    /// <summary>
+    /// When the node had read the last row of the tables without a leader; null if the backup does not record that. It
+    /// is known at the end.
+    /// </summary>
+    public DateTimeOffset? LeaderlessReadAt { get; private set; }
 
     /// <summary>Opens a local backup that is not encrypted.</summary>
     /// <exception cref="BackupException">The file is not a backup, is damaged, or is from a newer version.</exception>
@@ -122,6 +131,11 @@ internal sealed class BackupReader : IDisposable
             return NextPiece();
         }
 
+        if (kind == BackupFormat.CompressedPiece && Header.AllowsNewParts)
+        {
+            return ReadCompressedPiece();
+        }
+
         if (kind != BackupFormat.Piece)
         {
             throw DamageError(Offset - 1, "an unexpected section starts here");
@@ -140,6 +154,16 @@ internal sealed class BackupReader : IDisposable
 
         _leaderlessTarget ??= open(new BackupFile(ReplicasFile.Name, 0));
         _leaderlessTarget.Write(ReadPiece(minLength: 0));
+    }
+
+    private byte[] ReadCompressedPiece()
+    {
+        var at = Offset;
+        using var buffer = MemoryPool<byte>.Shared.Rent(BackupFormat.PieceBytes);
+        var piece = buffer.Memory.Span[..BackupFormat.PieceBytes];
+        return BrotliDecoder.TryDecompress(ReadPiece(minLength: 1), piece, out var length) && length > 0
+            ? piece[..length].ToArray()
+            : throw DamageError(at, "a piece can't be decompressed");
     }
 
     private byte[] ReadPiece(int minLength)
@@ -215,6 +239,14 @@ internal sealed class BackupReader : IDisposable
     {
         Span<byte> kind = stackalloc byte[1];
         Read(kind, "the next part");
+        if (kind[0] == BackupFormat.LeaderlessTime && Header.AllowsNewParts)
+        {
+            LeaderlessReadAt = UnixTime.FromMicroseconds(
+                BinaryPrimitives.ReadInt64LittleEndian(ReadPiece(sizeof(long)))
+            );
+            Read(kind, "the next part");
+        }
+
         if (kind[0] != BackupFormat.End)
         {
             return kind[0];

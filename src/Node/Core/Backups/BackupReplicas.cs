@@ -11,7 +11,8 @@ internal readonly record struct LeaderlessBackupOptions(bool IsLocal = false, bo
 /// </summary>
 /// <param name="rows">The rows.</param>
 /// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
-internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file) : IDisposable
+/// <param name="time">The clock.</param>
+internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file, TimeProvider time) : IDisposable
 {
     /// <summary>Returns the header with this part added.</summary>
     public BackupHeader AddTo(BackupHeader header) =>
@@ -26,10 +27,18 @@ internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file) : ID
             };
 
     /// <summary>Writes the part.</summary>
-    public ValueTask WriteAsync(BackupWriter writer, CancellationToken token) =>
-        file is null
-            ? writer.WriteLeaderlessRowsAsync(rows, token)
-            : writer.WriteFileAsync(file.File, file.Path, token);
+    public async ValueTask WriteAsync(BackupWriter writer, CancellationToken token)
+    {
+        if (file is not null)
+        {
+            await writer.WriteFileAsync(file.File, file.Path, token).ConfigureAwait(false);
+            return;
+        }
+
+        // The rows come from the live replicas, minutes after the time in the header if the upload is slow.
+        await writer.WriteLeaderlessRowsAsync(rows, token).ConfigureAwait(false);
+        await writer.WriteLeaderlessTimeAsync(time.GetUtcNow(), token).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
     public void Dispose() => file?.Dispose();

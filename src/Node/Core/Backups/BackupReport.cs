@@ -15,6 +15,9 @@ internal sealed record BackupReport(string Folder, ArchivedFile? Newest, DateTim
     /// <summary>The full backup or increment that is being written; null for none.</summary>
     public PreparedBackup? Upload { get; init; }
 
+    /// <summary>Why old files were not removed after the last full backup; null if they were.</summary>
+    public string? RemovalError { get; init; }
+
     /// <summary>The status of the segments; null if the node makes none.</summary>
     public SegmentReport? Segments { get; init; }
 

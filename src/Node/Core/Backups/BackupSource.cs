@@ -262,7 +262,7 @@ public sealed class BackupSource(
         }
 
         var file = replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null;
-        return new BackupReplicas(rows, file);
+        return new BackupReplicas(rows, file, time);
     }
 
     /// <summary>What a prepared backup holds until it is disposed.</summary>

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Buffers.Binary;
+using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using RaftCluster.Node.Consensus;
@@ -17,9 +19,14 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// </summary>
     private const int ChunkBytes = 64 << 10;
 
+    // Higher qualities cost several times the processor time, and the window holds a whole piece.
+    private const int BrotliQuality = 3;
+    private const int BrotliWindowBits = 20;
+
     private readonly IncrementalHash _totalHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly IncrementalHash _partHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _chunk = new byte[ChunkBytes];
+    private BackupHeader? _header;
 
     /// <summary>How many bytes were written.</summary>
     public long Written { get; private set; }
@@ -27,6 +34,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <summary>Writes the header. Must be called first.</summary>
     public async ValueTask BeginAsync(BackupHeader header, CancellationToken token)
     {
+        _header = header;
         var json = header.ToJson();
         var bytes = new byte[BackupFormat.FixedBytes + json.Length];
 
@@ -70,9 +78,22 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);
     }
 
-    /// <summary>Writes a piece of an increment's content.</summary>
-    public ValueTask WritePieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token) =>
-        WritePieceAsync(BackupFormat.Piece, piece, token);
+    /// <summary>Writes a piece of an increment's content. That of a segment is compressed if it gets shorter.</summary>
+    public async ValueTask WritePieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token)
+    {
+        if (_header is { IsSegment: true, AllowsNewParts: true })
+        {
+            using var buffer = MemoryPool<byte>.Shared.Rent(piece.Length);
+            var packed = buffer.Memory[..piece.Length];
+            if (BrotliEncoder.TryCompress(piece.Span, packed.Span, out var length, BrotliQuality, BrotliWindowBits))
+            {
+                await WritePieceAsync(BackupFormat.CompressedPiece, packed[..length], token).ConfigureAwait(false);
+                return;
+            }
+        }
+
+        await WritePieceAsync(BackupFormat.Piece, piece, token).ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Writes the rows of tables without a leader. An empty page gives an empty piece, so the reader sees progress.
@@ -86,6 +107,17 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
                 var piece = page.Slice(at, Math.Min(BackupFormat.PieceBytes, page.Length - at));
                 await WritePieceAsync(BackupFormat.LeaderlessPiece, piece, token).ConfigureAwait(false);
             }
+        }
+    }
+
+    /// <summary>Records when the rows of tables without a leader had all been read, if the state version allows.</summary>
+    public async ValueTask WriteLeaderlessTimeAsync(DateTimeOffset time, CancellationToken token)
+    {
+        if (_header!.AllowsNewParts)
+        {
+            var bytes = new byte[sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(bytes, UnixTime.ToMicroseconds(time));
+            await WritePieceAsync(BackupFormat.LeaderlessTime, bytes, token).ConfigureAwait(false);
         }
     }
 

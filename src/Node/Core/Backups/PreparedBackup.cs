@@ -1,5 +1,5 @@
-using System.Globalization;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups.Archive;
 
 namespace RaftCluster.Node.Core.Backups;
 
@@ -42,12 +42,17 @@ internal sealed class PreparedBackup(
     /// A name that sorts by epoch, time and revision, and distinguishes an increment from a full backup.
     /// </summary>
     public static string NameOf(BackupHeader header, bool isEncrypted = false) =>
-        string.Concat(
+        new ArchivedFile(
+            Folder: "",
+            History: "",
             BackupOwner.Of(header).Prefix,
-            header.CreatedAt.UtcDateTime.ToString("yyyyMMdd'T'HHmmssfff'Z'", CultureInfo.InvariantCulture),
-            $"-r{header.Revision}",
-            header.IsIncrement ? $"-since{header.Since}" : "",
-            header.IsSegment ? BackupFormat.SegmentSuffix : BackupFormat.Suffix,
-            isEncrypted ? BackupFormat.EncryptedSuffix : ""
-        );
+            header.Kind,
+            header.CreatedAt,
+            header.Since,
+            header.Revision,
+            Bytes: 0
+        )
+        {
+            IsEncrypted = isEncrypted,
+        }.Name;
 }

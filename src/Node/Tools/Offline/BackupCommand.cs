@@ -22,7 +22,7 @@ internal static partial class BackupCommand
         raftcluster-node backup: checks backups and restores them, without a running node
 
         Usage: raftcluster-node backup list ARCHIVE [--json]
-               raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--scratch FOLDER] [--json]
+               raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--all] [--scratch FOLDER] [--json]
                raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
                    [--http URL] [--peer HOST:PORT] [--cluster NAME]
                    [--raise-revision | --keep-revision | --skip-revisions] [--rows-later] [--replace-site] [--json]
@@ -31,6 +31,7 @@ internal static partial class BackupCommand
           list       prints the revisions and times that an archive can restore
           verify     reads every byte against its checksums, puts the rows together in a scratch folder, reads each of
                      them, and compares position and state hash with what the files say; --quick verifies only the checksums
+                     --all first verifies the checksums of every file of an archive, also of those that a restore skips
           restore    does that in a new data folder: the first node of a new cluster, with a new id and the next epoch
 
         rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed
@@ -86,6 +87,8 @@ internal static partial class BackupCommand
             return Task.FromResult(ExitCode.Usage);
         }
 
+        // The timer of the progress and a bucket's requests write from other threads.
+        error = TextWriter.Synchronized(error);
         return ReportErrorsAsync(error, () => RunVerbAsync(verb, arguments, target, restore, output, error));
     }
 
@@ -160,7 +163,7 @@ internal static partial class BackupCommand
         (string[] Options, string[] Switches) ofVerb = verb switch
         {
             "list" or "rows" => ([], []),
-            "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
+            "verify" => ([.. _targetOptions, "--scratch"], ["--quick", "--all"]),
             _ => (
                 [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
                 ["--rows-later", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep, RevisionRaise.Skip]
@@ -184,7 +187,7 @@ internal static partial class BackupCommand
         TextWriter error
     )
     {
-        using var location = new BackupLocation(arguments);
+        using var location = new BackupLocation(arguments, error);
         var asJson = arguments.Has("--json");
         if (verb == "list")
         {
@@ -205,17 +208,26 @@ internal static partial class BackupCommand
             return ExitCode.Ok;
         }
 
-        // The chain is a full backup, followed by the increments that lead up to the target.
-        var chain = await location.ChainAsync(target);
-        // For named files, raftctl shows the progress itself.
-        await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
-        if (restore is not null)
+        if (arguments.Has("--all") && location.IsArchive)
         {
-            return await RestoreAsync(restore, chain, asJson, output, error);
+            VerifiedBackup.CheckEveryFile(location, await location.ListAsync(), error);
         }
 
-        VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
-        return ExitCode.Ok;
+        // The chain is a full backup, followed by the increments that lead up to the target.
+        return await location.ReadChainAsync(target, avoidsDamage: restore is not null, ReadAsync);
+
+        async Task<int> ReadAsync(BackupChain chain)
+        {
+            // For named files, raftctl shows the progress itself.
+            await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
+            if (restore is not null)
+            {
+                return await RestoreAsync(restore, chain, asJson, output, error);
+            }
+
+            VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
+            return ExitCode.Ok;
+        }
     }
 
     /// <summary>

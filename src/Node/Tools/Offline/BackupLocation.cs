@@ -4,6 +4,7 @@ using RaftCluster.Node.Core.Backups.Age;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -13,7 +14,10 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class BackupLocation : IDisposable
 {
+    private const int FilesPerProgressLine = 50_000;
+
     private readonly OfflineArguments _arguments;
+    private readonly TextWriter _error;
     private readonly AgeIdentities _identities;
 
     /// <summary>The folder or the bucket; null if the arguments name local files.</summary>
@@ -23,9 +27,12 @@ internal sealed class BackupLocation : IDisposable
     private readonly string? _singleFileUrl;
 
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
+    /// <param name="arguments">The command's arguments.</param>
+    /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
     /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
-    public BackupLocation(OfflineArguments arguments)
+    public BackupLocation(OfflineArguments arguments, TextWriter error)
     {
+        _error = error;
         _arguments = arguments;
         _identities = AgeIdentities.Read(arguments.All("--identity"));
         if (arguments.Positional.Find(word => IsUrl(word) || Directory.Exists(word)) is not { } location)
@@ -58,7 +65,10 @@ internal sealed class BackupLocation : IDisposable
         }
 
         var options = ReadS3Options(arguments, Environment.GetEnvironmentVariable);
-        _store = new S3Store(url, new S3Connection(options, TimeProvider.System, NullLogger.Instance));
+        _store = new S3Store(
+            url,
+            new S3Connection(options, TimeProvider.System, NullLogger.Instance) { OnOutage = Warn }
+        );
     }
 
     /// <summary>The options with a value that every command for backups takes.</summary>
@@ -90,7 +100,15 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError($"{_arguments.Positional[0]} is neither a folder nor the URL of an archive");
         }
 
-        var all = ArchivedHistory.Of(await _store!.ListAsync(history: null, default).ConfigureAwait(false));
+        // A name with a history id at its end has no folder of its own.
+        var only = _arguments["--history"] is { } asked && ArchivedFile.IsHistoryName(asked) ? asked : null;
+        var all = await ListAsync(only).ConfigureAwait(false);
+        if (only is not null && all.Count == 0)
+        {
+            // The error names the histories that there are.
+            all = await ListAsync(history: null).ConfigureAwait(false);
+        }
+
         return _arguments["--history"] is not { } name
             ? all
             : [all.Find(each => each.Name == name) ?? throw UsageError($"there is no history {name}; {Describe(all)}")];
@@ -105,17 +123,24 @@ internal sealed class BackupLocation : IDisposable
         }
 
         var address = _singleFileUrl ?? throw UsageError($"{_store.Location} is an archive: name one file in it");
-        var files = await _store.ListAsync(address.Split('/')[^2], default).ConfigureAwait(false);
-        return [InputOf(files.Find(file => file.Address == address) ?? throw new FileNotFoundException(null, address))];
+        var found = await _store
+            .ListAsync(address.Split('/')[^2], start: null, default)
+            .FirstOrDefaultAsync(file => file.Address == address)
+            .ConfigureAwait(false);
+        return [InputOf(found ?? throw new FileNotFoundException(null, address))];
     }
 
-    /// <summary>The full backup, and the files on top of it, that lead to a target.</summary>
+    /// <summary>Runs a restore or a verification on the full backup, and the files on top of it, up to a target.</summary>
+    /// <param name="target">Where the files must lead.</param>
+    /// <param name="avoidsDamage">Whether to go on without a damaged file. A verification must report it.</param>
+    /// <param name="run">Reads the files. It is called again with other ones if one of an archive is unusable.</param>
     /// <exception cref="BackupException">The files don't reach the target, or the history is ambiguous.</exception>
-    public async Task<BackupChain> ChainAsync(RestoreTarget target)
+    public async Task<int> ReadChainAsync(RestoreTarget target, bool avoidsDamage, Func<BackupChain, Task<int>> run)
     {
         if (!IsArchive)
         {
-            return BackupChain.OfFiles(await NamedFilesAsync().ConfigureAwait(false), target);
+            var files = await NamedFilesAsync().ConfigureAwait(false);
+            return await run(BackupChain.OfFiles(files, target)).ConfigureAwait(false);
         }
 
         var histories = await ListAsync().ConfigureAwait(false);
@@ -124,25 +149,13 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
         }
 
-        var plan = Plan(history);
-        if (target.Time is null)
-        {
-            // Several backups may end at the same revision, and a wrong clock may make an older one look newest. Order
-            // them by their log indexes, and plan again if that changes anything.
-            var ordered = history.OrderedByLogAt(plan.FindLast(file => !file.IsSegment)!, TryReadHeader);
-            plan = ordered == history ? plan : Plan(ordered);
-        }
-
-        return new BackupChain(plan.ConvertAll(InputOf), target);
-
-        List<ArchivedFile> Plan(ArchivedHistory files) =>
-            files.PlanForKeys(
-                target,
-                // A restore can start only from a full backup that has nothing after the target.
-                isBase: full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
-                hasKey: HasKeyFor
-            );
+        return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn)
+            .RunAsync(run)
+            .ConfigureAwait(false);
     }
+
+    /// <summary>The way to read a listed file.</summary>
+    public BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
 
     /// <inheritdoc/>
     public void Dispose() => _store?.Dispose();
@@ -151,34 +164,32 @@ internal sealed class BackupLocation : IDisposable
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
 
-    private BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
+    private void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
 
-    private BackupHeader? TryReadHeader(ArchivedFile file)
+    private async Task<List<ArchivedHistory>> ListAsync(string? history)
     {
-        try
+        var files = new List<ArchivedFile>();
+        var texts = new HashSet<string>();
+        await foreach (var file in _store!.ListAsync(history, start: null, default).ConfigureAwait(false))
         {
-            return InputOf(file).ReadHeader();
+            files.Add(
+                file with
+                {
+                    Folder = Shared(file.Folder),
+                    History = Shared(file.History),
+                    Prefix = Shared(file.Prefix),
+                }
+            );
+            if (files.Count % FilesPerProgressLine == 0)
+            {
+                _error.WriteLine($"listed {files.Count} files");
+            }
         }
-        catch (BackupException)
-        {
-            // The restore reports the damage or the missing key, if it needs this file.
-            return null;
-        }
-    }
 
-    private bool HasKeyFor(ArchivedFile file)
-    {
-        try
-        {
-            using var reader = file.IsEncrypted ? InputOf(file).Open() : null;
-            return true;
-        }
-        catch (BackupException failed)
-        {
-            // A usage error means that no key fits. Any other is damage, which is reported only if the restore reaches
-            // the file.
-            return failed.ExitCode != ExitCode.Usage;
-        }
+        return ArchivedHistory.Of(files);
+
+        // A copy of these texts for each file would triple the memory.
+        string Shared(string text) => !texts.Add(text) && texts.TryGetValue(text, out var known) ? known : text;
     }
 
     private string Describe(List<ArchivedHistory> histories) =>

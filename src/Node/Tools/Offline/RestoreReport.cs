@@ -64,6 +64,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             position.Index,
             position.Term,
             position.StateHash.ToString(),
+            VerifiedBackup.TimeOf(position),
             leaderless.Count > 0 ? leaderless : null,
             raisedTo,
             restored.Site
@@ -82,6 +83,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
                 $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"
             )
         );
+        VerifiedBackup.PrintTime(output, position);
         VerifiedBackup.Print(output, restored.Leaderless);
         if (raisedTo is { } raised)
         {
@@ -138,6 +140,7 @@ internal sealed record RestoreOutput(
     long Index,
     long Term,
     string StateHash,
+    string? Time,
     Dictionary<string, LeaderlessOutput>? Leaderless,
     long? RaisedTo,
     RestoredSite? Site

@@ -1,6 +1,10 @@
 using System.Globalization;
 using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Age;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
@@ -60,6 +64,48 @@ internal static class VerifiedBackup
         Print(asJson, output, new Verified(chain.Backups, chain.Segments, position, survey));
     }
 
+    /// <summary>Verifies the checksums of all files of an archive, and names each one that is unusable.</summary>
+    /// <exception cref="BackupException">At least one is, or no key fits one.</exception>
+    public static void CheckEveryFile(BackupLocation location, List<ArchivedHistory> histories, TextWriter error)
+    {
+        var (read, unusable) = (0, 0);
+        foreach (var file in histories.SelectMany(history => history.Files))
+        {
+            try
+            {
+                new BackupChain([location.InputOf(file)], target: default).CheckBytes();
+                read++;
+            }
+            catch (FileNotFoundException)
+            {
+                // A node has removed it since the listing.
+            }
+            catch (Exception failed) when (failed is BackupException and not AgeNoKeyException or S3RejectedException)
+            {
+                unusable++;
+                error.WriteLine($"raftcluster-node: {failed.Message}");
+            }
+        }
+
+        if (unusable > 0)
+        {
+            throw new BackupException($"{unusable} of {read + unusable} files are unusable");
+        }
+    }
+
+    /// <summary>The time of the last log entry that a restore has; null if it has none.</summary>
+    public static string? TimeOf(AppliedPosition position) =>
+        position.Time > 0 ? RestorableRange.Format(UnixTime.FromMicroseconds(position.Time)) : null;
+
+    /// <summary>Prints that time, so that an archive that stopped long ago does not pass for a recent one.</summary>
+    public static void PrintTime(TextWriter output, AppliedPosition position)
+    {
+        if (TimeOf(position) is { } time)
+        {
+            output.WriteLine($"reaches    {time}, the time of its last log entry");
+        }
+    }
+
     /// <summary>Prints which backup each table without a leader comes from.</summary>
     public static void Print(TextWriter output, IReadOnlyList<RestoredTable> leaderless)
     {
@@ -87,6 +133,7 @@ internal static class VerifiedBackup
             output.WriteLine($"segments   {verified.Segments}, up to revision {verified.Position.Revision}");
         }
 
+        PrintTime(output, verified.Position);
         var survey = verified.Survey;
         if (survey is not null)
         {
@@ -160,6 +207,11 @@ internal static class VerifiedBackup
             json.WriteNumber("index", verified.Position.Index);
             json.WriteNumber("term", verified.Position.Term);
             json.WriteString("stateHash", verified.Position.StateHash.ToString());
+            if (TimeOf(verified.Position) is { } time)
+            {
+                json.WriteString("time", time);
+            }
+
             if (verified.Survey is { } survey)
             {
                 json.WriteStartObject("tables");

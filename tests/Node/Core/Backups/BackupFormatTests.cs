@@ -34,7 +34,7 @@ public sealed class BackupFormatTests : IDisposable
             TestContext.Current.CancellationToken
         );
         using var writer = new BackupWriter(written);
-        using var copies = new BackupReplicas(new Pages([1, 2], [], [3]), file: null);
+        using var copies = new BackupReplicas(new Pages([1, 2], [], [3]), file: null, TimeProvider.System);
         var header = copies.AddTo(Header(new BackupFile("CURRENT", 16)));
         await BackupContent.WriteFullAsync(writer, header, _folder.Path, TestContext.Current.CancellationToken, copies);
         var whole = written.ToArray();

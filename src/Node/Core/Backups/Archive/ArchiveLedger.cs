@@ -21,6 +21,9 @@ internal sealed class ArchiveLedger
     // The revision that the last segment reaches; null without segments.
     private long? _lastSegmentRevision;
 
+    // The revision of the node's newest file, while the older ones have not been listed yet.
+    private long? _resumedAt;
+
     // The full backup that is being written; null for none.
     private BackupHeader? _pendingFull;
 
@@ -93,8 +96,10 @@ internal sealed class ArchiveLedger
             // What the files will restore once the full backup that is being written is complete.
             long? afterPendingFull = _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null;
 
+            var resumed = _resumedAt is null ? null : _lastSegmentRevision ?? _resumedAt;
+
             // Take the first candidate that the node's history still has.
-            long?[] candidates = [overtakenSegment, archived, afterPendingFull];
+            long?[] candidates = [overtakenSegment, archived, afterPendingFull, resumed];
             return Array.Find(candidates, candidate => candidate is { } since && isInHistory(since));
         }
     }
@@ -131,6 +136,15 @@ internal sealed class ArchiveLedger
         }
     }
 
+    /// <summary>Lets segments follow the node's newest file until the first listing has ended.</summary>
+    public void ResumeAt(long revision)
+    {
+        lock (_gate)
+        {
+            _resumedAt = revision;
+        }
+    }
+
     /// <summary>Called before a listing, which may miss the segments that are written from now on.</summary>
     public void BeginListing()
     {
@@ -140,12 +154,15 @@ internal sealed class ArchiveLedger
         }
     }
 
-    /// <summary>Starts again from a listing of the node's files, sorted from the oldest to the newest.</summary>
-    public void EndListing(List<ArchivedFile> files)
+    /// <summary>Starts again from a listing.</summary>
+    /// <param name="files">The node's backups and its newest segment, from the oldest to the newest.</param>
+    /// <param name="spans">The revisions of its segments. The ledger takes them over.</param>
+    public void EndListing(List<ArchivedFile> files, RevisionSpans spans)
     {
-        var spans = new RevisionSpans(files);
+        files.ForEach(spans.Add);
         lock (_gate)
         {
+            _resumedAt = null;
             spans.Add(_addedDuringListing);
             _spans = spans;
 

@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </code>
 /// The name of an encrypted file also ends with <c>.age</c>.
 /// </summary>
-/// <param name="Address">Its path or URL.</param>
+/// <remarks>
+/// A restore may hold a million of these. So a file has no text of its own, and its name is put together on demand.
+/// </remarks>
+/// <param name="Folder">Its address without its name.</param>
 /// <param name="History">The name of the history that it belongs to: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
 /// <param name="Prefix">The start of its name, which identifies its node: <c>CLUSTER-NODE-eEPOCH-</c>.</param>
 /// <param name="Kind"><c>full</c>, <c>increment</c> or <c>segment</c>.</param>
@@ -22,7 +25,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="Revision">The revision that it reaches.</param>
 /// <param name="Bytes">Its length.</param>
 internal sealed partial record ArchivedFile(
-    string Address,
+    string Folder,
     string History,
     string Prefix,
     string Kind,
@@ -32,8 +35,37 @@ internal sealed partial record ArchivedFile(
     long Bytes
 )
 {
+    /// <summary>The form of the time in a name. Such texts sort like their times.</summary>
+    public const string TimeFormat = "yyyyMMdd'T'HHmmssfff'Z'";
+
+    // A restore may correct CreatedAt, which must not change the name.
+    private readonly DateTime _timeInName = CreatedAt.UtcDateTime;
+
+    /// <summary>Orders files from the oldest to the newest. The clock decides only within one revision.</summary>
+    public static Comparer<ArchivedFile> Order { get; } =
+        Comparer<ArchivedFile>.Create(
+            static (first, second) =>
+                (first.Revision, first.CreatedAt).CompareTo((second.Revision, second.CreatedAt)) is not 0 and var order
+                    ? order
+                    : string.CompareOrdinal(
+                        first.Prefix == second.Prefix ? first.Address : first.Prefix,
+                        first.Prefix == second.Prefix ? second.Address : second.Prefix
+                    )
+        );
+
+    /// <summary>Its path or URL.</summary>
+    public string Address => Folder + Name;
+
     /// <summary>Its name, without the folder.</summary>
-    public string Name => Path.GetFileName(Address);
+    public string Name =>
+        string.Concat(
+            Prefix,
+            _timeInName.ToString(TimeFormat, CultureInfo.InvariantCulture),
+            $"-r{Revision}",
+            IsFull ? "" : $"-since{Since}",
+            IsSegment ? BackupFormat.SegmentSuffix : BackupFormat.Suffix,
+            IsEncrypted ? BackupFormat.EncryptedSuffix : ""
+        );
 
     /// <summary>Whether it is a full backup.</summary>
     public bool IsFull => Kind == BackupHeader.Full;
@@ -42,7 +74,7 @@ internal sealed partial record ArchivedFile(
     public bool IsSegment => Kind == BackupHeader.Segment;
 
     /// <summary>Whether its name says that it is encrypted.</summary>
-    public bool IsEncrypted => Address.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal);
+    public bool IsEncrypted { get; init; }
 
     /// <summary>Whether its header was needed to know its history, and could not be read.</summary>
     public bool IsUnreadable { get; init; }
@@ -62,11 +94,12 @@ internal sealed partial record ArchivedFile(
     public static ArchivedFile? Parse(string address, string history, long bytes)
     {
         // If the name does not match, all groups are empty, and so the time does not parse.
-        var parts = NamePattern().Match(Path.GetFileName(address)).Groups;
+        var name = Path.GetFileName(address);
+        var parts = NamePattern().Match(name).Groups;
         if (
             !DateTimeOffset.TryParseExact(
                 parts["time"].ValueSpan,
-                "yyyyMMdd'T'HHmmssfff'Z'",
+                TimeFormat,
                 CultureInfo.InvariantCulture,
                 DateTimeStyles.AssumeUniversal,
                 out var createdAt
@@ -83,7 +116,11 @@ internal sealed partial record ArchivedFile(
             (_, true) => BackupHeader.Segment,
             _ => BackupHeader.Increment,
         };
-        return new(address, history, parts["prefix"].Value, kind, createdAt, since, Number("revision"), bytes);
+        var folder = address[..^name.Length];
+        return new(folder, history, parts["prefix"].Value, kind, createdAt, since, Number("revision"), bytes)
+        {
+            IsEncrypted = name.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal),
+        };
 
         long Number(string group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
     }
@@ -91,14 +128,13 @@ internal sealed partial record ArchivedFile(
     /// <summary>Whether a folder's name is that of a history.</summary>
     public static bool IsHistoryName(string name) => HistoryPattern().IsMatch(name);
 
-    /// <summary>Sorts files from the oldest to the newest. The clock decides only within one revision.</summary>
-    public static List<ArchivedFile> InOrder(IEnumerable<ArchivedFile> files) =>
-        [
-            .. files
-                .OrderBy(file => file.Revision)
-                .ThenBy(file => file.CreatedAt)
-                .ThenBy(file => file.Address, StringComparer.Ordinal),
-        ];
+    /// <summary>Sorts files by <see cref="Order"/>.</summary>
+    public static List<ArchivedFile> InOrder(IEnumerable<ArchivedFile> files)
+    {
+        List<ArchivedFile> sorted = [.. files];
+        sorted.Sort(Order);
+        return sorted;
+    }
 
     /// <summary>Whether its name has the cluster's name and the epoch that a history's name has.</summary>
     public bool MayBeOf(string history)
@@ -114,8 +150,8 @@ internal sealed partial record ArchivedFile(
 
     [GeneratedRegex(
         """
-            ^(?<prefix>.+-e[0-9]+-)(?<time>[0-9]{8}T[0-9]{9}Z)-r(?<revision>[0-9]{1,18})
-            (\.raftbackup|-since(?<since>[0-9]{1,18})(\.raftbackup|(?<segment>\.raftsegment)))(\.age)?\z
+            ^(?<prefix>.+-e[0-9]+-)(?<time>[0-9]{8}T[0-9]{9}Z)-r(?<revision>0|[1-9][0-9]{0,17})
+            (\.raftbackup|-since(?<since>0|[1-9][0-9]{0,17})(\.raftbackup|(?<segment>\.raftsegment)))(\.age)?\z
             """,
         RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture
     )]

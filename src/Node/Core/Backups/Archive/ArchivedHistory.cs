@@ -64,6 +64,9 @@ internal sealed class ArchivedHistory
     /// <summary>What can be restored, in order.</summary>
     public List<RestorableRange> Ranges { get; } = [];
 
+    /// <summary>Its files, from the oldest to the newest.</summary>
+    public IReadOnlyList<ArchivedFile> Files => _files;
+
     /// <summary>
     /// Groups the files of an archive by history. Where several clusters have used one name, their ids extend it.
     /// </summary>
@@ -82,6 +85,14 @@ internal sealed class ArchivedHistory
                 .Select(group => new ArchivedHistory(group.Key, group)),
         ];
 
+    /// <summary>The range that has a target's time, or else its revision; null if none does.</summary>
+    public RestorableRange? RangeOf(RestoreTarget target) =>
+        Ranges.FindLast(range =>
+            target.Time is { } time
+                ? range.FromTime <= time && time <= range.ToTime
+                : range.From <= target.Revision && target.Revision <= range.To
+        );
+
     /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
     /// <param name="target">Where the restore stops.</param>
     /// <param name="isBase">
@@ -93,12 +104,7 @@ internal sealed class ArchivedHistory
     public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> isBase)
     {
         var revision = target.Revision ?? _files[^1].Revision;
-        var range =
-            Ranges.FindLast(range =>
-                target.Time is { } time
-                    ? range.FromTime <= time && time <= range.ToTime
-                    : range.From <= revision && revision <= range.To
-            ) ?? throw Unreachable(target);
+        var range = RangeOf(target with { Revision = revision }) ?? throw Unreachable(target);
         var end = target.Time is null ? revision : range.To;
         bool IsWithinTarget(ArchivedFile file) =>
             file.Revision <= end && (target.Time is null || file.CreatedAt <= target.Time);
@@ -199,6 +205,10 @@ internal sealed class ArchivedHistory
         return corrected.Count == 0 ? this : new(Name, _files.Select(file => corrected.GetValueOrDefault(file, file)));
     }
 
+    /// <summary>The same history without some files.</summary>
+    public ArchivedHistory Without(Func<ArchivedFile, bool> isLeftOut) =>
+        new(Name, _files.Where(file => !isLeftOut(file)));
+
     /// <summary>The error for a target that the files don't reach.</summary>
     public BackupException Unreachable(RestoreTarget target)
     {
@@ -264,7 +274,9 @@ internal sealed class ArchivedHistory
         Func<ArchivedFile, bool> isWithinTarget
     )
     {
-        var waiting = new Queue<ArchivedFile>(files.Where(file => !file.IsFull).OrderBy(file => file.Since));
+        var waiting = new Queue<ArchivedFile>(
+            files.Where(file => !file.IsFull && file.Revision > plan[^1].Revision).OrderBy(file => file.Since)
+        );
         var usable = new List<ArchivedFile>();
         while (plan[^1].Revision is var reached && reached < revision)
         {

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
@@ -20,77 +21,197 @@ internal enum FileOrigin
 /// <summary>
 /// A file in the data folder with the <see cref="FileOrigin"/> of backups, by their names. It shares the fate of the
 /// node's rows: if the data folder is lost or replaced by an old copy, the node no longer knows the later backups as
-/// its own. Thread-safe.
+/// its own. It also records which uploads were confirmed, and their lengths. Thread-safe.
 /// </summary>
+/// <remarks>
+/// It names only the newest segments, so it does not grow with the archive's age. A segment that is left alone stands
+/// for its node's segments up to its revision. Any other older segment has no recorded origin.
+/// </remarks>
 /// <param name="dataFolder">The node's data folder.</param>
 internal sealed class BackupJournal(string dataFolder)
 {
     /// <summary>The name of the file.</summary>
     public const string FileName = "backup-journal";
 
-    /// <summary>So many of the last lines are never dropped, because a listing may lack the newest files.</summary>
-    private const int RecentLines = 1000;
+    /// <summary>
+    /// How many of a node's segments are named. So many of the last entries also stay if a listing lacks their files,
+    /// because it may be older than they are.
+    /// </summary>
+    public const int RecentFiles = 1000;
+
+    private const string LengthWord = "Length";
+
+    /// <summary>The length of a file whose upload has begun, and was not confirmed.</summary>
+    private const long Unconfirmed = -1;
+
+    /// <summary>How much earlier a file may be dated than one that was written before it, by any node.</summary>
+    private static readonly TimeSpan _dateTolerance = TimeSpan.FromMinutes(10);
 
     private readonly Lock _gate = new();
     private readonly string _path = Path.Combine(dataFolder, FileName);
-    private readonly List<(string Name, FileOrigin Origin)> _lines = [];
-    private readonly Dictionary<string, FileOrigin> _origins = [];
+    private OrderedDictionary<string, Entry> _entries = [];
+
+    // By a node's prefix: the revision up to which its segments are left alone.
+    private Dictionary<string, long> _leftAloneUpTo = [];
+
+    // How many entries were added since old segments were dropped, and how many the file has that memory does not.
+    private int _added;
+    private int _dropped;
     private bool _isLoaded;
 
     /// <summary>Whether the file exists. It does once the node has looked at its backups for the first time.</summary>
     public bool Exists => File.Exists(_path);
 
     /// <summary>The recorded origin of a backup; null if the journal does not know it.</summary>
-    public FileOrigin? OriginOf(string name)
+    public FileOrigin? OriginOf(ArchivedFile file)
     {
         lock (_gate)
         {
             Load();
-            return _origins.TryGetValue(name, out var origin) ? origin : null;
+            if (_entries.TryGetValue(file.Name, out var entry))
+            {
+                return entry.Origin;
+            }
+
+            var isLeftAlone = file.IsSegment && file.Revision <= _leftAloneUpTo.GetValueOrDefault(file.Prefix, -1);
+            return isLeftAlone ? FileOrigin.Unproven : null;
         }
     }
 
-    /// <summary>Records the origin of a backup that the journal does not know yet, and syncs that to disk.</summary>
-    public void Append(string name, FileOrigin origin)
+    /// <summary>Whether the journal has an entry with this name.</summary>
+    public bool Has(string name)
     {
         lock (_gate)
         {
             Load();
-            using var file = File.OpenHandle(_path, FileMode.OpenOrCreate, FileAccess.Write);
-            RandomAccess.Write(file, Encoding.UTF8.GetBytes(Format((name, origin))), RandomAccess.GetLength(file));
-            FileSync.Sync(file, _path);
-            Remember((name, origin));
+            return _entries.ContainsKey(name);
         }
     }
+
+    /// <summary>Whether the node began to upload a listed file, and the store is not known to have all of it.</summary>
+    public bool IsIncomplete(ArchivedFile file)
+    {
+        lock (_gate)
+        {
+            Load();
+            return _entries.GetValueOrDefault(file.Name) is { Origin: FileOrigin.Own, Length: { } length }
+                && length != file.Bytes;
+        }
+    }
+
+    /// <summary>
+    /// Where a listing can start that must show all that the node builds on, and all that any node has written since
+    /// the node's newest file.
+    /// </summary>
+    /// <param name="newestOnly">Whether the latter is enough.</param>
+    /// <returns>Null if the node has no full backup, or must see whether foreign files are still there.</returns>
+    public ListingStart? RecentListing(bool newestOnly)
+    {
+        lock (_gate)
+        {
+            Load();
+            var own = _entries
+                .Values.Where(entry => entry is { Origin: FileOrigin.Own, Length: not Unconfirmed })
+                .Select(entry => entry.File)
+                .ToList();
+            var fullAt = own.FindLastIndex(file => file.IsFull);
+            if (fullAt < 0 || _entries.Values.Any(entry => entry.Origin == FileOrigin.Foreign))
+            {
+                return null;
+            }
+
+            // After the clock was set back, a file is dated before the full backup that it builds on.
+            var full = own[fullAt];
+            var oldest = own.Where((file, at) => file.IsSegment ? file.Revision > full.Revision : at >= fullAt)
+                .Min(file => file.CreatedAt);
+            var newest = own.Max(ArchivedFile.Order)!.CreatedAt;
+            return new(full.Prefix, (newestOnly ? newest : oldest) - _dateTolerance, newest - _dateTolerance);
+        }
+    }
+
+    /// <summary>Whether the node has written more segments than the journal names.</summary>
+    public bool HasManySegments
+    {
+        get
+        {
+            lock (_gate)
+            {
+                Load();
+                return _entries.Count > RecentFiles;
+            }
+        }
+    }
+
+    /// <summary>Records a file as this node's before its upload, so that no crash leaves it unproven.</summary>
+    public void Claim(ArchivedFile file) => Append(new Entry(file, FileOrigin.Own, Unconfirmed));
+
+    /// <summary>Records that the store has confirmed the upload of a claimed file, with its length.</summary>
+    public void Confirm(ArchivedFile file) => Append(new Entry(file, FileOrigin.Own, file.Bytes));
 
     /// <summary>Records what a listing has shown, atomically, and forgets backups that are long gone.</summary>
     /// <param name="changes">New origins, which replace those recorded under the same names.</param>
-    /// <param name="listed">The names of all backups that are there.</param>
-    public void Update(IReadOnlyDictionary<string, FileOrigin> changes, IReadOnlySet<string> listed)
+    /// <param name="isGone">Whether the listing would have shown a name, and has not.</param>
+    public void Update(IReadOnlyDictionary<ArchivedFile, FileOrigin> changes, Func<string, bool> isGone)
     {
         lock (_gate)
         {
             Load();
-            var isMostlyStale = _lines.Count > 2 * (listed.Count + RecentLines);
-            if (changes.Count == 0 && !isMostlyStale && Exists)
+            var leftAloneBefore = _leftAloneUpTo.Count;
+            var recentFrom = _entries.Count - RecentFiles;
+
+            // A segment that stands for others goes at once, or it would cover those of the store's next history.
+            Retain((entry, at) => !isGone(entry.File.Name) || (at >= recentFrom && !entry.StandsForOthers));
+            foreach (var (file, origin) in changes)
+            {
+                _entries[file.Name] = new Entry(file, origin, Length: null);
+            }
+
+            // Own segments that are named would be exempt from a newer segment that is left alone.
+            FindSegmentsLeftAlone();
+            foreach (var (name, entry) in _entries.Where(each => IsGivenUp(each.Value)).ToList())
+            {
+                _entries[name] = entry with { Origin = FileOrigin.Unproven };
+            }
+
+            if (changes.Count > 0 || _leftAloneUpTo.Count != leftAloneBefore || !Exists)
+            {
+                Rewrite();
+            }
+
+            RewriteIfMostlyStale();
+        }
+
+        bool IsGivenUp(Entry entry) =>
+            entry is { Origin: FileOrigin.Own, File.IsSegment: true }
+            && changes.Any(change =>
+                change is { Value: not FileOrigin.Own, Key.IsSegment: true }
+                && change.Key.Prefix == entry.File.Prefix
+                && change.Key.Revision >= entry.File.Revision
+            );
+    }
+
+    private void Append(Entry entry)
+    {
+        lock (_gate)
+        {
+            Load();
+
+            // The node may have given the file up during its upload.
+            if (_entries.GetValueOrDefault(entry.File.Name) is { Origin: not FileOrigin.Own })
             {
                 return;
             }
 
-            var lines = _lines
-                .Where((line, number) => listed.Contains(line.Name) || number >= _lines.Count - RecentLines)
-                .Where(line => !changes.ContainsKey(line.Name))
-                .Concat(changes.Select(change => (Name: change.Key, Origin: change.Value)))
-                .ToList();
-            DurableFile.Replace(_path, Encoding.UTF8.GetBytes(string.Concat(lines.Select(Format))));
-            _lines.Clear();
-            _origins.Clear();
-            lines.ForEach(Remember);
+            using (var file = File.OpenHandle(_path, FileMode.OpenOrCreate, FileAccess.Write))
+            {
+                RandomAccess.Write(file, Encoding.UTF8.GetBytes(entry.Lines), RandomAccess.GetLength(file));
+                FileSync.Sync(file, _path);
+            }
+
+            Remember(entry);
+            RewriteIfMostlyStale();
         }
     }
-
-    /// <summary>The line break comes first, so a line that a crash has cut short does not spoil the next.</summary>
-    private static string Format((string Name, FileOrigin Origin) line) => $"\n{line.Origin} {line.Name}";
 
     /// <summary>Reads the file at the first use, so that a failure is reported like that of a backup.</summary>
     private void Load()
@@ -100,20 +221,85 @@ internal sealed class BackupJournal(string dataFolder)
             return;
         }
 
-        foreach (var line in Exists ? File.ReadAllLines(_path) : [])
+        foreach (var line in Exists ? File.ReadLines(_path) : [])
         {
-            if (line.Split(' ', 2) is [var word, var name] && Enum.TryParse<FileOrigin>(word, out var origin))
+            switch (line.Split(' '))
             {
-                Remember((name, origin));
+                case [var word, var name]
+                    when Enum.TryParse<FileOrigin>(word, out var origin)
+                        && ArchivedFile.Parse(name, history: "", bytes: 0) is { } file:
+                    Remember(new Entry(file, origin, _entries.GetValueOrDefault(name)?.Length));
+                    break;
+                case [LengthWord, var number, var name]
+                    when long.TryParse(number, CultureInfo.InvariantCulture, out var length)
+                        && _entries.TryGetValue(name, out var entry):
+                    _entries[name] = entry with { Length = length };
+                    break;
             }
         }
 
+        FindSegmentsLeftAlone();
         _isLoaded = true;
     }
 
-    private void Remember((string Name, FileOrigin Origin) line)
+    private void Remember(Entry entry)
     {
-        _lines.Add(line);
-        _origins[line.Name] = line.Origin;
+        // Drop first, so that an entry that is being read is still there for the line with its length.
+        if (_added >= RecentFiles)
+        {
+            _added = 0;
+            var old = _entries
+                .Values.Where(each => each.File.IsSegment && each.Length != Unconfirmed)
+                .GroupBy(each => (each.File.Prefix, each.Origin), each => each.File)
+                .SelectMany(files => files.OrderDescending(ArchivedFile.Order).Skip(RecentFiles))
+                .ToHashSet(ReferenceEqualityComparer.Instance);
+            Retain((each, _) => !old.Contains(each.File));
+        }
+
+        var before = _entries.Count;
+        _entries[entry.File.Name] = entry;
+        _added += _entries.Count - before;
+    }
+
+    private void Retain(Func<Entry, int, bool> stays)
+    {
+        var before = _entries.Count;
+        _entries = new(_entries.Where((each, at) => stays(each.Value, at)));
+        _dropped += before - _entries.Count;
+    }
+
+    private void FindSegmentsLeftAlone() =>
+        _leftAloneUpTo = _entries
+            .Values.Where(entry => entry.StandsForOthers)
+            .GroupBy(entry => entry.File.Prefix)
+            .ToDictionary(node => node.Key, node => node.Max(entry => entry.File.Revision));
+
+    private void RewriteIfMostlyStale()
+    {
+        if (_dropped > Math.Max(RecentFiles, _entries.Count))
+        {
+            Rewrite();
+        }
+    }
+
+    private void Rewrite()
+    {
+        DurableFile.Replace(_path, Encoding.UTF8.GetBytes(string.Concat(_entries.Values.Select(entry => entry.Lines))));
+        _dropped = 0;
+    }
+
+    /// <summary>What is known of one file. One that the node has adopted has no length.</summary>
+    private sealed record Entry(ArchivedFile File, FileOrigin Origin, long? Length)
+    {
+        public bool StandsForOthers => File.IsSegment && Origin != FileOrigin.Own;
+
+        /// <summary>The line break comes first, so a line that a crash has cut short does not spoil the next.</summary>
+        public string Lines =>
+            $"\n{Origin} {File.Name}"
+            + (
+                Length is null
+                    ? ""
+                    : string.Create(CultureInfo.InvariantCulture, $"\n{LengthWord} {Length} {File.Name}")
+            );
     }
 }

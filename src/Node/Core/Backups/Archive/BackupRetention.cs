@@ -8,16 +8,20 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </remarks>
 internal static class BackupRetention
 {
-    /// <summary>The files that the node's retained full backups make unnecessary, the oldest first.</summary>
-    /// <param name="files">The history's files, from the oldest to the newest.</param>
+    /// <summary>Tells which files the node's retained full backups make unnecessary; null if none.</summary>
+    /// <param name="files">The history's backups and each node's newest segment, from the oldest to the newest.</param>
     /// <param name="made">The full backup that the node has just made. It is one of the files.</param>
     /// <param name="schedule">The node's schedule.</param>
-    public static List<ArchivedFile> Expired(List<ArchivedFile> files, ArchivedFile made, BackupSchedule schedule)
+    public static Func<ArchivedFile, bool>? Expired(
+        List<ArchivedFile> files,
+        ArchivedFile made,
+        BackupSchedule schedule
+    )
     {
         if (FindOldestRetained(files, made, schedule) is not { } oldestRetained)
         {
             // The node has too few full backups yet. Its first one must not remove the older ones of other nodes.
-            return [];
+            return null;
         }
 
         // Another node that is still active keeps its newest full backup and all later files. Otherwise it would
@@ -34,12 +38,8 @@ internal static class BackupRetention
         bool MayRemove(ArchivedFile file) =>
             file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision);
 
-        return
-        [
-            .. files
-                .TakeWhile(file => file.Name != oldestRetained.Name)
-                .Where(file => MayRemove(file) && !IsNeededByActiveNode(file)),
-        ];
+        return file =>
+            ArchivedFile.Order.Compare(file, oldestRetained) < 0 && MayRemove(file) && !IsNeededByActiveNode(file);
     }
 
     /// <summary>The node's oldest full backup that must stay; null if too few exist, or none is old enough.</summary>

@@ -37,7 +37,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private static readonly TimeSpan _listingInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// A large archive is listed less often. A request lists 1,000 files, so this allows two requests a minute.
+    /// Many recent files are listed less often. A request lists 1,000 files, so this allows two requests a minute.
     /// </summary>
     private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
 
@@ -55,9 +55,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     // The backups that have failed in a row.
     private int _failedBackups;
 
-    // The timestamp of the last listing, and how many files it found.
+    // The timestamp of the last listing.
     private long _listedAt;
-    private int _listedFiles;
 
     /// <summary>
     /// Starts the tasks, and records each full backup and increment in the audit log, unless that is null. The data
@@ -75,8 +74,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     )
     {
         _source = source;
-        var ownership = new FileOwnership(source, store, schedule, new BackupJournal(dataFolder), consensus, log);
-        _archive = new NodeArchive(source, store, schedule, ownership, consensus, time, log);
+        var journal = new BackupJournal(dataFolder);
+        var ownership = new FileOwnership(source, store, schedule, journal, consensus, log);
+        _archive = new NodeArchive(source, store, schedule, journal, ownership, consensus, time, log);
         _schedule = schedule;
         _audit = audit;
         _time = time;
@@ -131,7 +131,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
                 needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanWriteMarker;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
-                    _listedFiles = (await _archive.RefreshAsync(token).ConfigureAwait(false)).Count;
+                    await _archive.RefreshAsync(listsAll: false, token).ConfigureAwait(false);
                     _listedAt = _time.GetTimestamp();
                 }
 
@@ -143,6 +143,12 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             {
                 needsListing = true;
                 await Task.Delay(ReportFailure(OneLine.Of(failed)), _time, token).ConfigureAwait(false);
+            }
+            catch (Exception unexpected) when (!token.IsCancellationRequested)
+            {
+                // The task is logged and restarted by its runner, which knows nothing of the status.
+                _source.UpdateReport(report => report with { Error = OneLine.Of(unexpected) });
+                throw;
             }
         }
     }
@@ -197,14 +203,19 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Removes the files that a new full backup makes unnecessary, once a listing shows that backup.</summary>
     private async Task RemoveExpiredAsync(ArchivedFile made, CancellationToken token)
     {
-        var files = await _archive.RefreshAsync(token).ConfigureAwait(false);
+        var files = await _archive.RefreshAsync(listsAll: true, token).ConfigureAwait(false);
         if (!files.Exists(file => file.Name == made.Name))
         {
             throw new IOException($"{made.Address} was stored, but is missing from the list of files");
         }
 
-        var expired = BackupRetention.Expired(files, made, _schedule);
-        var removed = await _archive.RemoveAsync(expired, token).ConfigureAwait(false);
+        if (BackupRetention.Expired(files, made, _schedule) is not { } isExpired)
+        {
+            return;
+        }
+
+        var (removed, failure) = await _archive.RemoveExpiredAsync(files, isExpired, token).ConfigureAwait(false);
+        _source.UpdateReport(report => report with { RemovalError = failure });
         if (removed > 0)
         {
             LogRemoved(_log, removed, _archive.Location);
@@ -354,7 +365,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         }
 
         var usualInterval = Shorter(_schedule.ArchiveEvery * SegmentsPerListing ?? _listingInterval, _listingInterval);
-        var intervalForSize = _listingIntervalPerFile * _listedFiles;
+        var intervalForSize = _listingIntervalPerFile * _archive.ListedFiles;
         var interval = usualInterval > intervalForSize ? usualInterval : intervalForSize;
         var left = interval - _time.GetElapsedTime(_listedAt);
         return left < TimeSpan.Zero ? TimeSpan.Zero : Shorter(left, TimeUntilNext());

@@ -64,22 +64,20 @@ internal sealed partial class FileOwnership(
 
     private string HistoryId => consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>Records a file as this node's. That comes before the write, so no crash leaves it unproven.</summary>
-    public void Claim(string name) => journal.Append(name, FileOrigin.Own);
-
     /// <summary>Selects the files of a listing that are proven to be of this node's history.</summary>
-    /// <param name="files">The listing, from the oldest to the newest.</param>
+    /// <param name="listing">The listing.</param>
     /// <param name="catchUpAsync">Waits until this replica has every write that was acknowledged so far.</param>
     /// <param name="token">Cancels it.</param>
+    /// <returns>Null if the listing has only recent files, and some of those may be of another history.</returns>
     /// <exception cref="IOException">The store failed, or is the archive of another history.</exception>
-    public async Task<List<ArchivedFile>> SelectOwnAsync(
-        List<ArchivedFile> files,
+    public async Task<List<ArchivedFile>?> SelectOwnAsync(
+        NodeListing listing,
         Func<CancellationToken, Task> catchUpAsync,
         CancellationToken token
     )
     {
         // In a plain folder, a node ignores the files of other nodes.
-        files = schedule.IsExclusive ? files : files.FindAll(HasNodeName);
+        var files = listing.Files().FindAll(file => schedule.IsExclusive || HasNodeName(file));
 
         // 1. If anything is in doubt, catch up first. The history id and the revisions come with the log, so a replica
         // that is behind would misjudge the files.
@@ -96,6 +94,18 @@ internal sealed partial class FileOwnership(
         var ownMarker = OwnerMarker.NameOf(consensus.HistoryId);
         _hasMarker = markers.Contains(ownMarker);
         var otherMarkers = markers.FindAll(marker => marker != ownMarker);
+        if (!listing.IsWhole)
+        {
+            // Recent files are enough to notice another history, but the decisions below concern all files.
+            if (mustWriteMarker || _isRefused || otherMarkers.Count > 0 || files.Exists(MayBeOfOtherHistory))
+            {
+                return null;
+            }
+
+            journal.Update(new Dictionary<ArchivedFile, FileOrigin>(), listing.Lacks);
+            return files.FindAll(IsOfThisHistory);
+        }
+
         if (schedule.IsExclusive)
         {
             await RemoveOtherMarkersAsync(otherMarkers, files, token).ConfigureAwait(false);
@@ -108,7 +118,7 @@ internal sealed partial class FileOwnership(
 
         // Only the files that a restore could confuse with this node's own can force it to keep apart.
         var lookalikes = LookalikesIn(files);
-        RecordOrigins(files, lookalikes, HasHistoryId);
+        RecordOrigins(listing, files, lookalikes, HasHistoryId);
 
         // 4. If there are foreign files, refuse the store, or label the next files so that a restore tells them apart.
         // Then write the marker if that is due.
@@ -120,11 +130,19 @@ internal sealed partial class FileOwnership(
         }
 
         _isRefused = false;
-        // The files that are still unrecorded are other nodes', and have the history id.
-        return files.FindAll(file => OriginOf(file) is FileOrigin.Own or null);
+        return files.FindAll(IsOfThisHistory);
     }
 
-    private FileOrigin? OriginOf(ArchivedFile file) => journal.OriginOf(file.Name);
+    /// <summary>
+    /// Whether the node may remove a file, after a whole listing was judged. The files that are still unrecorded then
+    /// are its own old segments, and other nodes' files with the history id.
+    /// </summary>
+    public bool IsOfThisHistory(ArchivedFile file) => OriginOf(file) is FileOrigin.Own or null;
+
+    private FileOrigin? OriginOf(ArchivedFile file) => journal.OriginOf(file);
+
+    private bool MayBeOfOtherHistory(ArchivedFile file) =>
+        IsNewlyProvenForeign(file) || (HasNodeName(file) && OriginOf(file) is null);
 
     private bool HasNodeName(ArchivedFile file) => file.Prefix == _owner.Prefix;
 
@@ -182,6 +200,7 @@ internal sealed partial class FileOwnership(
 
     /// <summary>Gives an origin to the files that the journal lacks, and corrects those that were wrong.</summary>
     private void RecordOrigins(
+        NodeListing listing,
         List<ArchivedFile> files,
         List<ArchivedFile> lookalikes,
         Func<ArchivedFile, bool> hasHistoryId
@@ -195,39 +214,39 @@ internal sealed partial class FileOwnership(
         {
             // The history has forked, and the other side builds on the earlier files too. So the node gives up all of
             // them, and starts again with a full backup.
-            foreach (var file in files.Where(file => OriginOf(file) is FileOrigin.Own or null))
+            foreach (var file in files.Where(IsOfThisHistory))
             {
-                changes[file.Name] = FileOrigin.Unproven;
+                changes[file] = FileOrigin.Unproven;
             }
 
-            foreign.ForEach(file => changes[file.Name] = FileOrigin.Foreign);
+            foreign.ForEach(file => changes[file] = FileOrigin.Foreign);
         }
 
-        journal.Update(changes, files.Select(file => file.Name).ToHashSet());
+        journal.Update(changes, listing.Lacks);
         WarnOfFilesLeftAlone(files, changes);
     }
 
     /// <summary>
-    /// The origins of the files that the journal lacks, by name. Other nodes' files with the right id get none.
+    /// The origins of the files that the journal lacks. Other nodes' files with the right id get none.
     /// </summary>
-    private Dictionary<string, FileOrigin> JudgeUnknownFiles(
+    private Dictionary<ArchivedFile, FileOrigin> JudgeUnknownFiles(
         List<ArchivedFile> files,
         Func<ArchivedFile, bool> hasHistoryId,
         bool hasJournal
     )
     {
-        var origins = new Dictionary<string, FileOrigin>();
+        var origins = new Dictionary<ArchivedFile, FileOrigin>();
         foreach (var file in files.Where(file => OriginOf(file) is null))
         {
             if (!hasHistoryId(file))
             {
-                origins[file.Name] = FileOrigin.Unproven;
+                origins[file] = FileOrigin.Unproven;
             }
             else if (HasNodeName(file))
             {
                 // The id is proof enough only for a node without a journal: one that was just upgraded, or rebuilt on
                 // an empty disk.
-                origins[file.Name] = hasJournal ? FileOrigin.Unproven : FileOrigin.Own;
+                origins[file] = hasJournal ? FileOrigin.Unproven : FileOrigin.Own;
             }
         }
 
@@ -245,14 +264,14 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>Warns of the files with this node's name that have just got another origin than <c>Own</c>.</summary>
-    private void WarnOfFilesLeftAlone(List<ArchivedFile> files, Dictionary<string, FileOrigin> changes)
+    private void WarnOfFilesLeftAlone(List<ArchivedFile> files, Dictionary<ArchivedFile, FileOrigin> changes)
     {
         var leftAlone = files.FindAll(file =>
-            HasNodeName(file) && changes.GetValueOrDefault(file.Name, FileOrigin.Own) != FileOrigin.Own
+            HasNodeName(file) && changes.GetValueOrDefault(file, FileOrigin.Own) != FileOrigin.Own
         );
         if (leftAlone.Count > 0)
         {
-            LogLeftAlone(log, leftAlone.Count, leftAlone[^1].Address);
+            LogLeftAlone(log, leftAlone[^1].Address);
         }
     }
 
@@ -286,8 +305,8 @@ internal sealed partial class FileOwnership(
     [LoggerMessage(
         1709,
         LogLevel.Warning,
-        "{Count} backups with this node's name, up to {File}, may be of another history: the node neither builds on "
+        "the backups with this node's name, up to {File}, may be of another history: the node neither builds on "
             + "them nor removes them, so remove them yourself when they are no longer needed"
     )]
-    private static partial void LogLeftAlone(ILogger log, int count, string file);
+    private static partial void LogLeftAlone(ILogger log, string file);
 }

@@ -29,7 +29,12 @@ internal static class HistoryIds
     /// <summary>Gives each file the history id of the cluster that wrote it.</summary>
     /// <param name="files">Files of one history's name. The headers of the full backups have been read.</param>
     /// <param name="readId">Reads a file's history id; null if its header is unreadable.</param>
-    public static IEnumerable<ArchivedFile> Assign(List<ArchivedFile> files, Func<ArchivedFile, string?> readId)
+    /// <param name="buildsOn">Whether a node's file continues an earlier one.</param>
+    public static IEnumerable<ArchivedFile> Assign(
+        List<ArchivedFile> files,
+        Func<ArchivedFile, string?> readId,
+        Func<ArchivedFile, ArchivedFile, bool> buildsOn
+    )
     {
         var ids = files.Where(file => file.IsFull).Select(file => file.HistoryId).OfType<string>().ToHashSet();
         if (ids.Count <= 1)
@@ -49,11 +54,11 @@ internal static class HistoryIds
             var id = file.HistoryId ?? readId(file);
             if (NeedsIdOfLaterFile(file, id))
             {
-                var laterFile = FindLaterFile(
-                    file,
-                    nextOfNode.GetValueOrDefault(file.Prefix),
-                    assigned.LastOrDefault()
-                );
+                // It takes the id of its node's next file, if that builds on it. Otherwise a file without any revision
+                // goes with the next file of any node, and other files go with none.
+                var nextOfAnyNode = file.Revision == 0 ? assigned.LastOrDefault() : null;
+                var laterFile =
+                    nextOfNode.TryGetValue(file.Prefix, out var next) && buildsOn(next, file) ? next : nextOfAnyNode;
                 id = laterFile?.HistoryId ?? id;
             }
 
@@ -74,19 +79,5 @@ internal static class HistoryIds
         var hasNoDrawnId = id is null || file.History.Contains(id, StringComparison.Ordinal);
         var isEmptyBranch = IsBranch(id) && file.Revision == 0;
         return hasNoDrawnId || isEmptyBranch;
-    }
-
-    /// <summary>
-    /// The later file whose id a file takes: its node's next file, if that builds on it. Otherwise a file without any
-    /// revision goes with the next file of any node, and other files go with none.
-    /// </summary>
-    private static ArchivedFile? FindLaterFile(ArchivedFile file, ArchivedFile? nextOfNode, ArchivedFile? nextOfAnyNode)
-    {
-        if (nextOfNode?.Since <= file.Revision)
-        {
-            return nextOfNode;
-        }
-
-        return file.Revision == 0 ? nextOfAnyNode : null;
     }
 }

@@ -16,8 +16,11 @@ internal interface IBackupStore : IDisposable
     /// <summary>The path or URL that a new file gets.</summary>
     string AddressOf(string history, string name);
 
-    /// <summary>Lists the backups of one history, or of all if that is null. Other files are left out.</summary>
-    Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token);
+    /// <summary>Lists backups in any order, without holding the segments in memory. Other files are left out.</summary>
+    /// <param name="history">Their history; null for all.</param>
+    /// <param name="start">Which of them are recent enough; null for all.</param>
+    /// <param name="token">Cancels it.</param>
+    IAsyncEnumerable<ArchivedFile> ListAsync(string? history, ListingStart? start, CancellationToken token);
 
     /// <summary>Stores a file, which becomes visible only after its last byte.</summary>
     /// <param name="address">From <see cref="AddressOf"/>.</param>

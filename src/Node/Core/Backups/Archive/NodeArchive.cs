@@ -16,6 +16,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="source">Has the node's name and its history.</param>
 /// <param name="store">The folder or bucket.</param>
 /// <param name="schedule">Says whether the store is reserved for this history.</param>
+/// <param name="journal">Records the uploads.</param>
 /// <param name="ownership">Decides which of the listed files the node may build on and remove.</param>
 /// <param name="consensus">Confirms that the replica is up to date.</param>
 /// <param name="time">The clock.</param>
@@ -24,6 +25,7 @@ internal sealed partial class NodeArchive(
     BackupSource source,
     IBackupStore store,
     BackupSchedule schedule,
+    BackupJournal journal,
     FileOwnership ownership,
     IConsensus consensus,
     TimeProvider time,
@@ -35,7 +37,10 @@ internal sealed partial class NodeArchive(
     /// <summary>A locked bucket rejects every delete, so the node stops trying after this many.</summary>
     private const int MaxFailedDeletes = 16;
 
-    /// <summary>How many names of failed uploads are remembered, so that a long outage does not fill memory.</summary>
+    /// <summary>
+    /// The journal names each failed upload until a listing shows what it left. So that a long outage does not fill
+    /// memory, segments wait for a listing after this many.
+    /// </summary>
     private const int MaxFailedUploads = 1000;
 
     /// <summary>
@@ -45,9 +50,11 @@ internal sealed partial class NodeArchive(
 
     private readonly BackupOwner _owner = source.Owner;
 
-    // The names of the files that are being written now (a set), and of those whose upload has failed.
-    private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
-    private readonly ConcurrentQueue<string> _failedUploads = [];
+    // The uploads that have run since the last listing began, by name, with whether they have ended. The listing may
+    // show a part of such a file, so it ignores them, and the ledger remembers them itself.
+    private readonly ConcurrentDictionary<string, bool> _uploads = [];
+    private readonly Lock _uploadsGate = new();
+    private int _failedUploads;
     private volatile bool _wasListed;
 
     /// <summary>The folder's path, or the bucket's URL.</summary>
@@ -57,7 +64,10 @@ internal sealed partial class NodeArchive(
     public ArchiveLedger Ledger { get; } = new();
 
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
-    public bool IsWritable => _wasListed && !ownership.IsRefused;
+    public bool IsWritable => _wasListed && !ownership.IsRefused && _failedUploads < MaxFailedUploads;
+
+    /// <summary>How many files the last regular listing had.</summary>
+    public int ListedFiles { get; private set; }
 
     /// <summary>Whether the store still lacks the marker file that reserves it for this cluster.</summary>
     public bool LacksMarker => ownership.LacksMarker;
@@ -84,32 +94,68 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>Removes unfinished files, lists the history, and updates the ledger.</summary>
-    /// <returns>The files that the node may build on or remove, from the oldest to the newest.</returns>
+    /// <param name="listsAll">Whether old files are needed too. Otherwise an archive is listed only in part.</param>
+    /// <param name="token">Cancels it.</param>
+    /// <returns>
+    /// The backups that the node may build on or remove, and each node's newest segment, from the oldest to the newest.
+    /// </returns>
     /// <exception cref="IOException">The store failed, or is the archive of another cluster.</exception>
-    public async Task<List<ArchivedFile>> RefreshAsync(CancellationToken token)
+    public async Task<List<ArchivedFile>> RefreshAsync(bool listsAll, CancellationToken token)
     {
         await store
-            .PrepareAsync(_owner, file => file.Prefix == _owner.Prefix && !_beingWritten.ContainsKey(file.Name), token)
+            .PrepareAsync(
+                _owner,
+                file => file.Prefix == _owner.Prefix && _uploads.GetValueOrDefault(file.Name, true),
+                token
+            )
             .ConfigureAwait(false);
+        if (!_wasListed && schedule.ArchiveEvery is not null && journal.HasManySegments)
+        {
+            await ResumeSegmentsAsync(token).ConfigureAwait(false);
+        }
+
         var archivedBefore = Ledger.ArchivedRevision;
-        Ledger.BeginListing();
-        var listed = await store.ListAsync(_owner.History, token).ConfigureAwait(false);
+        var start = listsAll || !schedule.IsArchive ? null : journal.RecentListing(newestOnly: false);
+        var (listing, files) = await ListAsync(start, token).ConfigureAwait(false);
+        if (files is null)
+        {
+            (listing, files) = await ListAsync(start: null, token).ConfigureAwait(false);
+        }
 
-        // Some servers list an object of which they have only a part, during its upload or after that has failed.
-        var files = ArchivedFile.InOrder(
-            listed.Where(file => !file.IsUnreadable && !_beingWritten.ContainsKey(file.Name))
-        );
-        var failedUploads = _failedUploads.ToHashSet();
-        var partial = files.FindAll(file => failedUploads.Contains(file.Name));
-        files.RemoveAll(file => failedUploads.Contains(file.Name));
-
-        // Leave out the files that may be of another cluster. Of the rest, the ledger gets those that this node wrote.
-        files = await ownership.SelectOwnAsync(files, WaitForReadIndexAsync, token).ConfigureAwait(false);
-        Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
+        // If the newest segment with the node's name has just been given up, so have the others.
+        var own = files!.FindAll(file => file.Prefix == _owner.Prefix);
+        Ledger.EndListing(own, own.Exists(file => file.IsSegment) ? listing.OwnSegments : new([]));
+        ListedFiles = listsAll ? ListedFiles : listing.Count;
+        _failedUploads = 0;
         _wasListed = true;
         WarnIfFilesVanished(archivedBefore);
-        await RemoveAsync(partial, token).ConfigureAwait(false);
+
+        // An upload without a confirmation may be complete, so it stays until other files have its revisions.
+        var replaced = listing.Incomplete.Where(file =>
+            file.Revision <= Ledger.ArchivedRevision && ownership.IsOfThisHistory(file)
+        );
+        await RemoveAsync(replaced.ToAsyncEnumerable(), token).ConfigureAwait(false);
         return files;
+    }
+
+    /// <summary>Removes old files, after <see cref="RefreshAsync"/> has listed all.</summary>
+    /// <param name="files">What that has returned.</param>
+    /// <param name="isExpired">Whether a file is no longer needed.</param>
+    /// <param name="token">Cancels it.</param>
+    /// <returns>How many were deleted, and why others stay, if any do.</returns>
+    public Task<(int Removed, string? Failure)> RemoveExpiredAsync(
+        List<ArchivedFile> files,
+        Func<ArchivedFile, bool> isExpired,
+        CancellationToken token
+    )
+    {
+        // The segments go first, because in a folder the backups tell which history they are of.
+        var segments = store
+            .ListAsync(_owner.History, start: null, token)
+            .Where(file => file is { IsSegment: true, IsUnreadable: false } && isExpired(file))
+            .Where(ownership.IsOfThisHistory);
+        var backups = files.Where(file => !file.IsSegment && isExpired(file));
+        return RemoveAsync(segments.Concat(backups.ToAsyncEnumerable()), token);
     }
 
     /// <summary>Stores a backup, encrypted if there are recipients.</summary>
@@ -118,30 +164,27 @@ internal sealed partial class NodeArchive(
     {
         var name = PreparedBackup.NameOf(backup.Header, isEncrypted: recipients is not null);
         var address = store.AddressOf(_owner.History, name);
-
-        // Record the file as this node's before it exists, so that the node still knows it after a crash.
-        ownership.Claim(name);
-        _beingWritten[name] = true;
+        var file = ArchivedFile.Parse(address, _owner.History, bytes: 0)!;
+        _uploads[name] = false;
         try
         {
+            journal.Claim(file);
             var bytes = await store.WriteAsync(address, backup.ExpectedBytes, WriteAsync, token).ConfigureAwait(false);
-            var file = ArchivedFile.Parse(address, _owner.History, bytes)!;
-            Ledger.Add(file, backup.Header.Index);
-            return file;
-        }
-        catch (IOException)
-        {
-            _failedUploads.Enqueue(name);
-            if (_failedUploads.Count > MaxFailedUploads)
+            file = file with { Bytes = bytes };
+            journal.Confirm(file);
+            lock (_uploadsGate)
             {
-                _failedUploads.TryDequeue(out _);
+                Ledger.Add(file, backup.Header.Index);
+                _uploads[name] = true;
             }
 
-            throw;
+            return file;
         }
-        finally
+        catch
         {
-            _beingWritten.TryRemove(name, out _);
+            Interlocked.Increment(ref _failedUploads);
+            _uploads[name] = true;
+            throw;
         }
 
         async Task WriteAsync(Stream target)
@@ -158,23 +201,78 @@ internal sealed partial class NodeArchive(
         }
     }
 
+    /// <summary>
+    /// Lets segments start as soon as the newest files are checked. Listing all files since the last full backup may
+    /// take minutes.
+    /// </summary>
+    private async Task ResumeSegmentsAsync(CancellationToken token)
+    {
+        if (journal.RecentListing(newestOnly: true) is not { } start)
+        {
+            return;
+        }
+
+        var (_, files) = await ListAsync(start, token).ConfigureAwait(false);
+        if (files?.FindLast(file => file.Prefix == _owner.Prefix) is { } newest)
+        {
+            Ledger.ResumeAt(newest.Revision);
+            _wasListed = true;
+        }
+    }
+
+    /// <summary>Lists files, and selects those that are complete and of this history.</summary>
+    /// <returns>No files if only a listing of all can tell.</returns>
+    private async Task<(NodeListing Listing, List<ArchivedFile>? Files)> ListAsync(
+        ListingStart? start,
+        CancellationToken token
+    )
+    {
+        lock (_uploadsGate)
+        {
+            Ledger.BeginListing();
+            foreach (var (name, _) in _uploads.Where(upload => upload.Value))
+            {
+                _uploads.TryRemove(name, out _);
+            }
+        }
+
+        var listing = new NodeListing(_owner.Prefix, journal, start);
+        await foreach (var file in store.ListAsync(_owner.History, start, token).ConfigureAwait(false))
+        {
+            if (!file.IsUnreadable && !(file.Prefix == _owner.Prefix && _uploads.ContainsKey(file.Name)))
+            {
+                listing.Add(file);
+            }
+        }
+
+        var files = await ownership.SelectOwnAsync(listing, WaitForReadIndexAsync, token).ConfigureAwait(false);
+        files?.RemoveAll(listing.Incomplete.Contains);
+        return (listing, files);
+    }
+
     /// <summary>Deletes files. A failure is only a warning, because no backup depends on it.</summary>
-    /// <returns>How many were deleted.</returns>
-    public async Task<int> RemoveAsync(List<ArchivedFile> files, CancellationToken token)
+    private async Task<(int Removed, string? Failure)> RemoveAsync(
+        IAsyncEnumerable<ArchivedFile> files,
+        CancellationToken token
+    )
     {
         var removed = 0;
         var failures = new ConcurrentQueue<string>();
-        foreach (var batch in files.Chunk(ConcurrentDeletes).TakeWhile(_ => failures.Count < MaxFailedDeletes))
+        await foreach (var batch in files.Chunk(ConcurrentDeletes).WithCancellation(token).ConfigureAwait(false))
         {
             await Task.WhenAll(batch.Select(DeleteAsync)).ConfigureAwait(false);
+            if (failures.Count >= MaxFailedDeletes)
+            {
+                break;
+            }
         }
 
         if (failures.TryPeek(out var reason))
         {
-            LogNotRemoved(log, files.Count - removed, Location, reason);
+            LogNotRemoved(log, Location, reason);
         }
 
-        return removed;
+        return (removed, reason);
 
         async Task DeleteAsync(ArchivedFile file)
         {
@@ -232,8 +330,8 @@ internal sealed partial class NodeArchive(
         }
     }
 
-    [LoggerMessage(1703, LogLevel.Warning, "{Count} old backups stay in {Location} until the next full one: {Reason}")]
-    private static partial void LogNotRemoved(ILogger log, int count, string location, string reason);
+    [LoggerMessage(1703, LogLevel.Warning, "old backups stay in {Location} until the next full one: {Reason}")]
+    private static partial void LogNotRemoved(ILogger log, string location, string reason);
 
     [LoggerMessage(
         1708,

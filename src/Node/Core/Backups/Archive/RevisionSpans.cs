@@ -3,13 +3,17 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <summary>The revisions that increments and segments cover. Spans that touch or overlap are merged.</summary>
 internal sealed class RevisionSpans
 {
+    private const int MinUnmerged = 1024;
+
     private readonly List<(long Since, long Revision)> _spans = [];
+
+    // How many spans were left by the last merge. Those behind them are in any order, as a folder lists its files.
+    private int _merged;
 
     /// <summary>Creates the spans of some files. Full backups are ignored.</summary>
     public RevisionSpans(IEnumerable<ArchivedFile> files)
     {
-        // In this order, the list never has more entries than there are gaps.
-        foreach (var file in files.OrderBy(file => file.Since))
+        foreach (var file in files)
         {
             Add(file);
         }
@@ -20,23 +24,47 @@ internal sealed class RevisionSpans
     {
         if (file.Since is { } since)
         {
-            Add(since, file.Revision);
+            _spans.Add((since, file.Revision));
+        }
+
+        if (_spans.Count > _merged + Math.Max(MinUnmerged, _merged / 4))
+        {
+            Merge();
         }
     }
 
     /// <summary>Adds all revisions of other spans.</summary>
-    public void Add(RevisionSpans other) => other._spans.ForEach(span => Add(span.Since, span.Revision));
+    public void Add(RevisionSpans other) => _spans.AddRange(other._spans);
 
     /// <summary>The newest revision to which the files can bring a store that is at a revision.</summary>
     /// <remarks>If no span has the revision, the search gives 0, so the result is the revision itself.</remarks>
-    public long ReachFrom(long revision) =>
-        Math.Max(revision, _spans.Find(span => span.Since <= revision && revision <= span.Revision).Revision);
-
-    private void Add(long since, long revision)
+    public long ReachFrom(long revision)
     {
-        var touching = _spans.FindAll(span => span.Since <= revision && since <= span.Revision);
-        _spans.RemoveAll(touching.Contains);
-        touching.Add((since, revision));
-        _spans.Add((touching.Min(span => span.Since), touching.Max(span => span.Revision)));
+        if (_merged < _spans.Count)
+        {
+            Merge();
+        }
+
+        return Math.Max(revision, _spans.Find(span => span.Since <= revision && revision <= span.Revision).Revision);
+    }
+
+    private void Merge()
+    {
+        _spans.Sort();
+        _merged = 0;
+        for (var at = 0; at < _spans.Count; at++)
+        {
+            var (since, revision) = _spans[at];
+            if (_merged > 0 && _spans[_merged - 1] is var previous && since <= previous.Revision)
+            {
+                _spans[_merged - 1] = (previous.Since, Math.Max(previous.Revision, revision));
+            }
+            else
+            {
+                _spans[_merged++] = (since, revision);
+            }
+        }
+
+        _spans.RemoveRange(_merged, _spans.Count - _merged);
     }
 }

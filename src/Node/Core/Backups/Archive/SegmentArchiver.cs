@@ -84,6 +84,12 @@ internal sealed partial class SegmentArchiver(
         {
             error = OneLine.Of(failed);
         }
+        catch (Exception unexpected) when (!token.IsCancellationRequested)
+        {
+            // The task is logged and restarted by its runner, which knows nothing of the status.
+            source.UpdateReport(report => report with { Segments = before with { Error = OneLine.Of(unexpected) } });
+            throw;
+        }
 
         // If the files now reach the needed revision, the archive has everything from before this attempt.
         var archived = archive.Ledger.ArchivedRevision;

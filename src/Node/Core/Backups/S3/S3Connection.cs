@@ -1,6 +1,8 @@
+using System.Globalization;
 using System.Net;
 using Amazon;
 using Amazon.Runtime;
+using Amazon.Runtime.Internal;
 using Amazon.RuntimeDependencies;
 using Amazon.S3;
 using Amazon.SecurityToken;
@@ -28,12 +30,20 @@ internal sealed class S3Connection : IDisposable
     /// <summary>How long a request may make no progress.</summary>
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _firstRetryDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a request is retried, if its failure would lose long work.</summary>
+    private static readonly TimeSpan _maxOutage = TimeSpan.FromMinutes(15);
 
     private readonly Lazy<AmazonS3Client> _client;
     private readonly TimeProvider _time;
 
     /// <summary>Names the server in error messages, because a wrong one is a likely cause.</summary>
     private readonly string _server;
+
+    // Whether a request has succeeded since the start, or since the last outage that was too long.
+    private volatile bool _hasSucceeded;
+    private volatile bool _hasGivenUp;
 
     /// <summary>Reads the credentials. The client is created at the first request.</summary>
     /// <exception cref="BackupException">The credentials file is missing or invalid.</exception>
@@ -44,6 +54,12 @@ internal sealed class S3Connection : IDisposable
         _time = time;
         _server = options.Endpoint?.GetLeftPart(UriPartial.Authority) ?? $"Amazon's S3 in {options.Region}";
     }
+
+    /// <summary>
+    /// Makes requests outlast minutes of transient failures, and gets a line before each long pause. A restore sets it,
+    /// because it would have to start again. A node does not, because it repeats its work anyway.
+    /// </summary>
+    public Action<string>? OnOutage { get; init; }
 
     /// <summary>Sends a request, and retries it after a transient failure.</summary>
     /// <param name="address">The URL of the object or prefix, for error messages.</param>
@@ -75,14 +91,17 @@ internal sealed class S3Connection : IDisposable
     )
     {
         var timeout = _idleTimeout + TimeSpan.FromSeconds(Math.Min(uploadBytes, MaxBufferedBytes) / MinBytesPerSecond);
+        long? failingSince = null;
         for (var attempt = 1; ; attempt++)
         {
+            var pause = _firstRetryDelay * attempt * attempt;
             using var limit = new TimeLimit(timeout, _time, token);
             try
             {
                 var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token)
                     .ConfigureAwait(false);
                 S3Responses.Check(response);
+                (_hasSucceeded, _hasGivenUp) = (true, false);
                 return response;
             }
             catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -90,16 +109,29 @@ internal sealed class S3Connection : IDisposable
                 // The SDK throws many types for a broken response, also those of XML and of number formats.
                 token.ThrowIfCancellationRequested();
                 var isTimeout = limit.IsCancellationRequested;
-                var mayRetry = isTimeout ? isPiece : !IsPermanent(failure);
-                if (attempt == MaxAttempts || !mayRetry)
+                var error = isTimeout
+                    ? new IOException($"{address}: no progress for {Duration.Format(timeout)} (at {_server})")
+                    : Translate(address, failure);
+                if (IsPermanent(failure))
                 {
-                    throw isTimeout
-                        ? new IOException($"{address}: no progress for {Duration.Format(timeout)} (at {_server})")
-                        : Translate(address, failure);
+                    throw error;
+                }
+
+                if (WaitsOut(failure, failingSince ??= _time.GetTimestamp()))
+                {
+                    pause = LongPause(attempt, failure);
+                    if (pause >= TimeSpan.FromSeconds(1))
+                    {
+                        OnOutage!($"{error.Message}; trying again in {Duration.Format(pause)}");
+                    }
+                }
+                else if (attempt >= MaxAttempts || (isTimeout && !isPiece))
+                {
+                    throw error;
                 }
             }
 
-            await Task.Delay(_firstRetryDelay * attempt * attempt, _time, token).ConfigureAwait(false);
+            await Task.Delay(pause, _time, token).ConfigureAwait(false);
         }
     }
 
@@ -111,6 +143,37 @@ internal sealed class S3Connection : IDisposable
             _client.Value.Dispose();
         }
     }
+
+    /// <summary>
+    /// Whether to go on retrying a transient failure. A wrong endpoint must fail at once, so the server must have
+    /// responded before, or must be asking for patience.
+    /// </summary>
+    private bool WaitsOut(Exception failure, long failingSince)
+    {
+        _hasGivenUp |= _time.GetElapsedTime(failingSince) >= _maxOutage;
+        var isBusy =
+            failure is AmazonServiceException
+            {
+                StatusCode: HttpStatusCode.ServiceUnavailable or HttpStatusCode.TooManyRequests
+            };
+        return OnOutage is not null && !_hasGivenUp && (_hasSucceeded || isBusy);
+    }
+
+    /// <summary>A pause that doubles up to a maximum, or the longer one that the server asks for.</summary>
+    private static TimeSpan LongPause(int attempt, Exception failure)
+    {
+        var doubled = Math.Min(_maxRetryDelay.TotalSeconds, _firstRetryDelay.TotalSeconds * Math.Pow(2, attempt - 1));
+        var asked = uint.TryParse(HeaderOf(failure, "Retry-After"), CultureInfo.InvariantCulture, out var seconds)
+            ? Math.Min(seconds, _maxOutage.TotalSeconds)
+            : 0;
+        return TimeSpan.FromSeconds(Math.Max(doubled, asked));
+    }
+
+    private static string? HeaderOf(Exception failure, string name) =>
+        failure.InnerException is HttpErrorResponseException { Response: { } response }
+        && response.IsHeaderPresent(name)
+            ? response.GetHeaderValue(name)
+            : null;
 
     /// <summary>Whether a retry would fail again: a status from 300 to 499, except those that ask for one.</summary>
     private static bool IsPermanent(Exception failure) =>
@@ -132,6 +195,12 @@ internal sealed class S3Connection : IDisposable
             ),
             AmazonServiceException { StatusCode: > 0 } rejection => new S3RejectedException(
                 $"{address}: {(int)rejection.StatusCode} {rejection.ErrorCode}: {rejection.Message} (at {_server})"
+                    + (
+                        rejection.StatusCode is HttpStatusCode.MovedPermanently or HttpStatusCode.BadRequest
+                        && HeaderOf(failure, "x-amz-bucket-region") is { } region
+                            ? $"; the bucket needs --s3-region {region}"
+                            : ""
+                    )
             ),
             _ => new IOException($"{address}: {failure.GetBaseException().Message} (at {_server})"),
         };

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Amazon.S3.Model;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Platform.Configuration;
@@ -16,24 +17,53 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
     /// <inheritdoc/>
-    public async Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token)
+    public async IAsyncEnumerable<ArchivedFile> ListAsync(
+        string? history,
+        ListingStart? start,
+        [EnumeratorCancellation] CancellationToken token
+    )
     {
-        var files = new List<ArchivedFile>();
         var request = new ListObjectsV2Request
         {
             BucketName = url.Bucket,
             Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
         };
+        var maySkip = start is not null;
+        var skippedTo = "";
         do
         {
             var page = await connection
                 .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
                 .ConfigureAwait(false);
-            files.AddRange((page.S3Objects ?? []).Select(each => Parse(each.Key, each.Size)).OfType<ArchivedFile>());
-            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
-        } while (request.ContinuationToken is not null);
+            var objects = page.S3Objects ?? [];
+            foreach (var each in objects)
+            {
+                // A server that ignores start-after begins again with the first key.
+                var isRepeated = string.CompareOrdinal(each.Key, skippedTo) <= 0;
+                maySkip &= !isRepeated;
+                if (!isRepeated && !IsSkipped(each.Key) && Parse(each.Key, each.Size) is { } file)
+                {
+                    yield return file;
+                }
+            }
 
-        return files;
+            request.StartAfter = null;
+            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
+            if (
+                maySkip
+                && request.ContinuationToken is not null
+                && objects is [.., var last]
+                && IsSkipped(last.Key)
+                && Parse(last.Key, last.Size) is { } old
+            )
+            {
+                // The page ends among one node's old files, so the next begins with its recent ones.
+                request.StartAfter = skippedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
+                request.ContinuationToken = null;
+            }
+        } while ((request.ContinuationToken ?? request.StartAfter) is not null);
+
+        bool IsSkipped(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
 
     /// <inheritdoc/>
@@ -116,12 +146,23 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     /// <inheritdoc/>
     public void Dispose() => connection.Dispose();
 
-    private Task<DeleteObjectResponse> DeleteObjectAsync(string address, CancellationToken token) =>
-        connection.SendAsync(
-            address,
-            (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
-            token
-        );
+    private async Task DeleteObjectAsync(string address, CancellationToken token)
+    {
+        try
+        {
+            await connection
+                .SendAsync(
+                    address,
+                    (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
+                    token
+                )
+                .ConfigureAwait(false);
+        }
+        catch (FileNotFoundException)
+        {
+            // All nodes remove the same files, and some servers respond to the second delete with 404.
+        }
+    }
 
     private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
 

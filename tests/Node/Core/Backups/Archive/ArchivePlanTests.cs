@@ -101,9 +101,10 @@ public sealed class ArchivePlanTests
         var files = Parse("a1 a1").ToList();
         var ledger = new ArchiveLedger();
         ledger.Add(files[0], index: 1);
-        ledger.EndListing(files);
+        ledger.EndListing(files, new([]));
         Assert.Equal(files[0], ledger.Newest);
-        Assert.Empty(BackupRetention.Expired(files, files[0], new(TimeSpan.FromHours(1), Keep: 1, 0)));
+        var isExpired = BackupRetention.Expired(files, files[0], new(TimeSpan.FromHours(1), Keep: 1, 0))!;
+        Assert.DoesNotContain(files, file => isExpired(file));
     }
 
     [Theory, InlineData("[default]\nSECRET"), InlineData("aws_secret_access_key = SECRET")]
@@ -141,8 +142,11 @@ public sealed class ArchivePlanTests
         Assert.Contains(message, Assert.IsType<OptionsResult.Invalid>(read).Errors.Single(), StringComparison.Ordinal);
     }
 
-    private static string Expired(string files, BackupSchedule schedule) =>
-        Describe(BackupRetention.Expired(ArchivedFile.InOrder(Parse(files)), Parse(files).Last(), schedule));
+    private static string Expired(string files, BackupSchedule schedule)
+    {
+        var ordered = ArchivedFile.InOrder(Parse(files));
+        return Describe(ordered.Where(BackupRetention.Expired(ordered, Parse(files).Last(), schedule) ?? (_ => false)));
+    }
 
     private static ArchivedHistory HistoryOf(string files) => new("history", Parse(files));
 

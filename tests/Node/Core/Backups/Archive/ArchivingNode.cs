@@ -118,6 +118,16 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     }
 }
 
+/// <summary>Lists a store that is small enough for a list.</summary>
+internal static class StoreListing
+{
+    public static Task<List<ArchivedFile>> ListAsync(
+        this IBackupStore store,
+        string? history,
+        CancellationToken token
+    ) => store.ListAsync(history, start: null, token).ToListAsync(token).AsTask();
+}
+
 /// <summary>The result of an offline command.</summary>
 internal sealed record CommandRun(int Code, string Output, string Error)
 {

@@ -150,17 +150,23 @@ public sealed class OtherHistoryTests : IAsyncLifetime
     [Fact]
     public void Journal_survives_a_torn_line_and_forgets_only_files_that_are_gone()
     {
-        var path = _folder.Sub(BackupJournal.FileName);
-        File.WriteAllText(path, string.Concat(Enumerable.Range(0, 3000).Select(name => $"\nOwn {name}")) + "\nFor");
+        var files = Enumerable
+            .Range(0, 3001)
+            .Select(revision => ArchivedFile.Parse($"c-n1-e1-20270101T000000000Z-r{revision}.raftbackup", "", 1)!)
+            .ToList();
+        var lines = files.SkipLast(1).Select(file => $"\nOwn {file.Name}");
+        File.WriteAllText(_folder.Sub(BackupJournal.FileName), string.Concat(lines) + "\nFor");
         var journal = new BackupJournal(_folder.Path);
-        journal.Append("new", FileOrigin.Own);
-        Assert.Equal(FileOrigin.Own, new BackupJournal(_folder.Path).OriginOf("new"));
+        journal.Claim(files[^1]);
+        Assert.Equal(FileOrigin.Own, new BackupJournal(_folder.Path).OriginOf(files[^1]));
 
-        journal.Update(new Dictionary<string, FileOrigin> { ["1"] = FileOrigin.Foreign }, new HashSet<string> { "0" });
-        journal = new BackupJournal(_folder.Path);
+        journal.Update(
+            new Dictionary<ArchivedFile, FileOrigin> { [files[1]] = FileOrigin.Foreign },
+            isGone: name => name != files[0].Name
+        );
         Assert.Equal(
-            (FileOrigin.Own, FileOrigin.Foreign, null, FileOrigin.Own),
-            (journal.OriginOf("0"), journal.OriginOf("1"), journal.OriginOf("2"), journal.OriginOf("new"))
+            [FileOrigin.Own, FileOrigin.Foreign, null, FileOrigin.Own],
+            files[..3].Append(files[^1]).Select(new BackupJournal(_folder.Path).OriginOf)
         );
     }
 
