@@ -132,6 +132,12 @@ internal sealed record Failure(
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("does not name", StringComparison.Ordinal):
                     return $"{addresses} must have an address that the node's certificate names.";
+                case System.Security.Authentication.AuthenticationException { Message: var message }
+                    when message.Contains("has expired", StringComparison.Ordinal):
+                    return "Renew the certificate that has expired. The node loads the new files within seconds.";
+                case System.Security.Authentication.AuthenticationException { Message: var message }
+                    when message.Contains("is not valid before", StringComparison.Ordinal):
+                    return "Check the clocks of this machine and of the one that issued the certificate.";
                 case System.Security.Authentication.AuthenticationException:
                     return $"{authorities} names the file of the CA that signs the nodes' certificates.";
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }

@@ -118,6 +118,14 @@ public sealed record BackupStatus(
 
     /// <summary>The full backup or increment that is being written; null if there is none.</summary>
     public BackupUpload? Upload { get; init; }
+
+    /// <summary>
+    /// How many tables have no leader; null for none. The archive has them only as they were at <see cref="At"/>.
+    /// </summary>
+    public int? LeaderlessTables { get; init; }
+
+    /// <summary>Why old files were not removed after the last full backup; null if they were.</summary>
+    public string? RemovalError { get; init; }
 }
 
 /// <summary>The progress of a scheduled backup.</summary>

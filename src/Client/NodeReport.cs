@@ -105,4 +105,17 @@ public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOff
 /// <param name="Subject">The certificate's subject.</param>
 /// <param name="NotBefore">The start of its validity.</param>
 /// <param name="NotAfter">The end of its validity.</param>
-public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, DateTimeOffset NotAfter);
+public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, DateTimeOffset NotAfter)
+{
+    /// <summary>The earliest end of the certificate and the CAs above it; null from an older node.</summary>
+    public DateTimeOffset? ChainNotAfter { get; init; }
+
+    /// <summary>The subject of the certificate with that end.</summary>
+    public string? FirstToExpire { get; init; }
+
+    /// <summary>The SHA-256 of the public key of its CA; null if the node does not trust that CA itself.</summary>
+    public string? Authority { get; init; }
+
+    /// <summary>The same for each CA that the node trusts.</summary>
+    public IReadOnlyList<string>? TrustedAuthorities { get; init; }
+}

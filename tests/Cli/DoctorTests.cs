@@ -40,7 +40,12 @@ public sealed class DoctorTests
             { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
             { "for ever", "history", "Note", "grows for ever" },
             { "too much history", "history", "Warning", "more than that" },
-            { "expired", "certificate", "Critical", "not now" },
+            { "expired", "certificate", "Critical", "expired at" },
+            { "CA expires", "certificate", "Warning", "its CA, CN=ca, holds until 2026-11-26" },
+            { "old CA", "certificate", "Critical", "its CA is not in the --tls-ca of n1, n2" },
+            { "no schedule", "backup", "Note", "no node makes backups" },
+            { "archive", "archive", "Note", "without a leader only as they were at 2026-11-23 12:00:00Z" },
+            { "archive", "backup", "Note", "old files stay in s3://vault: 403" },
             { "expires", "certificate", "Warning", "10 days" },
             { "clock source", "clock source", "Note", "hpet" },
             { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
@@ -267,8 +272,12 @@ public sealed class DoctorTests
                     ArchivedRevision = ill == "archive empty" ? null : 4,
                     ArchiveEverySeconds = 10,
                     ArchiveLagSeconds = ill == "archive" ? 80 : 80.5,
+                    At = ill == "archive" ? _now.AddDays(-1) : null,
+                    LeaderlessTables = 1,
+                    RemovalError = "403",
                 },
-                _ => null,
+                "no schedule" => null,
+                _ => new BackupStatus("/backups", "file", "full", _now, 40, 1, _now, null),
             },
             Disk = ill switch
             {
@@ -324,6 +333,13 @@ public sealed class DoctorTests
                     _now - TimeSpan.FromDays(400),
                     _now + TimeSpan.FromDays(10)
                 ),
+                "CA expires" or "old CA" => new CertificateInfo($"CN={id}", _now, _now.AddDays(300))
+                {
+                    ChainNotAfter = _now.AddDays(ill == "old CA" ? 300 : 2),
+                    FirstToExpire = "CN=ca",
+                    Authority = third ? "old" : "new",
+                    TrustedAuthorities = third || ill != "old CA" ? ["old", "new"] : ["new"],
+                },
                 _ => null,
             },
             ElectionTimeoutMs = ill == "settings" && third ? 900 : 600,

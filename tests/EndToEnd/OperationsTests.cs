@@ -21,9 +21,9 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         await Cluster.SameStateAsync(1);
 
         var well = await ExamineAsync();
-        // How quick its disk and network are is this machine's business.
+        // How quick its disk and network are is this machine's business, and it makes no backups.
         Assert.All(
-            well.Where(finding => finding.Check is not ("sync" or "elections" or "clock source" or "disk")),
+            well.Where(finding => finding.Check is not ("sync" or "elections" or "clock source" or "disk" or "backup")),
             finding => Assert.True(finding.Severity == "ok", $"{finding}")
         );
         Assert.Contains(

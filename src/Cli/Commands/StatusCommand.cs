@@ -96,6 +96,11 @@ internal static class StatusCommand
             yield return $"The archive of {view.Id} {lag}.";
         }
 
+        if (ArchiveText.LeaderlessAge(backup) is { } age)
+        {
+            yield return $"The archive of {view.Id} {age}.";
+        }
+
         if (backup.Upload is { } upload)
         {
             yield return $"{view.Id} is writing a backup to {backup.Folder}: {ArchiveText.Progress(upload)}.";
@@ -179,6 +184,11 @@ internal static class StatusCommand
             if (backup?.Error is { } error)
             {
                 await context.Terminal.Error.WriteLineAsync($"raftctl: the backups of {id} fail: {error}");
+            }
+
+            if (backup?.RemovalError is { } removal)
+            {
+                await context.Terminal.Error.WriteLineAsync($"raftctl: {id} can't remove old backups: {removal}");
             }
         }
 

@@ -15,6 +15,8 @@ internal static class ClusterChecks
             .. Clocks(nodes),
             .. Versions(nodes),
             .. Settings(nodes),
+            .. Trust(nodes),
+            .. BackupChecks.OfCluster(nodes),
         ];
 
     /// <summary>Reports each node that belongs to another cluster, rejects the token or does not respond.</summary>
@@ -58,6 +60,23 @@ internal static class ClusterChecks
             );
         }
     }
+
+    /// <summary>Reports each node whose CA another does not trust, as after a step of a new CA was left out.</summary>
+    private static IEnumerable<Finding> Trust(IReadOnlyList<ExaminedNode> nodes) =>
+        from node in nodes
+        let authority = node.Report?.Certificate?.Authority
+        let rejecting = nodes
+            .Where(other => other.Report?.Certificate?.TrustedAuthorities?.Contains(authority) == false)
+            .Select(other => other.Name)
+            .ToList()
+        where authority is not null && rejecting.Count > 0
+        select new Finding(
+            Severity.Critical,
+            "certificate",
+            node.Name,
+            $"its CA is not in the --tls-ca of {string.Join(", ", rejecting)}",
+            "Give it a certificate of a CA that all nodes trust, or add its CA to their files."
+        );
 
     /// <summary>Checks whether a majority of the voters works, and how many more of them may fail.</summary>
     private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)

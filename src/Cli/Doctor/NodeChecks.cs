@@ -44,8 +44,7 @@ internal static class NodeChecks
             .. Rollback(node),
             .. Retention(node),
             .. Certificate(node),
-            .. Backups(node),
-            .. Archive(node),
+            .. BackupChecks.Of(node),
             .. Clock(node),
             .. Snapshot(node),
             .. ReplicaChecks.Of(node),
@@ -345,15 +344,17 @@ internal static class NodeChecks
             );
         }
 
-        var left = certificate.NotAfter - report.Now;
-        var message = $"{certificate.Subject} holds until {certificate.NotAfter:u}";
+        var end = certificate.ChainNotAfter ?? certificate.NotAfter;
+        var left = end - report.Now;
+        var subject = end < certificate.NotAfter ? $"its CA, {certificate.FirstToExpire}," : certificate.Subject;
+        var message = $"{subject} {(left <= TimeSpan.Zero ? "expired at" : "holds until")} {end:u}";
         if (left <= TimeSpan.Zero || certificate.NotBefore > report.Now)
         {
             yield return new Finding(
                 Severity.Critical,
                 check,
                 node.Name,
-                $"{message}, from {certificate.NotBefore:u} on: not now",
+                left <= TimeSpan.Zero ? message : $"{message}, from {certificate.NotBefore:u} on: not now",
                 "Replace it."
             );
         }
@@ -370,49 +371,6 @@ internal static class NodeChecks
         else
         {
             yield return new Finding(Severity.Good, check, node.Name, message);
-        }
-    }
-
-    private static IEnumerable<Finding> Backups(ExaminedNode node)
-    {
-        if (node.View.Status?.Backup is { } backup)
-        {
-            yield return backup switch
-            {
-                { Error: { } error } => new Finding(
-                    Severity.Warning,
-                    "backup",
-                    node.Name,
-                    $"the backups in {backup.Folder} fail: {error}",
-                    $"Until that is mended, the newest one is "
-                        + $"{(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes "
-                        + $"one elsewhere."
-                ),
-                { At: null } => new Finding(
-                    Severity.Note,
-                    "backup",
-                    node.Name,
-                    $"none in {backup.Folder} yet: the first one is being made"
-                ),
-                _ => new Finding(Severity.Good, "backup", node.Name, $"made in {backup.Folder}"),
-            };
-        }
-    }
-
-    private static IEnumerable<Finding> Archive(ExaminedNode node)
-    {
-        if (node.View.Status?.Backup is { } backup && ArchiveText.Lag(backup) is { } lag)
-        {
-            var message = $"the archive in {backup.Folder} {lag}";
-            yield return ArchiveText.IsBehind(backup)
-                ? new Finding(
-                    Severity.Warning,
-                    "archive",
-                    node.Name,
-                    message,
-                    "It lacks the newer writes. Check that the node has a leader, and see 'raftctl status' for errors."
-                )
-                : new Finding(Severity.Good, "archive", node.Name, message);
         }
     }
 

@@ -29,6 +29,13 @@ internal static class ArchiveText
             : $"has been waiting for its first backup for {lag}";
     }
 
+    /// <summary>What the lag leaves out, as the end of a sentence; null if it covers all tables.</summary>
+    internal static string? LeaderlessAge(BackupStatus backup) =>
+        backup is { ArchiveLagSeconds: not null, LeaderlessTables: > 0, At: { } at }
+            ? $"has the tables without a leader only as they were at {at:u}"
+                + (backup.Next is { } next ? $", until the next backup at {next:u}" : "")
+            : null;
+
     /// <summary>The progress of an upload.</summary>
     internal static string Progress(BackupUpload upload) =>
         upload.ExpectedBytes is { } expected

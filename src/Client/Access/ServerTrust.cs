@@ -30,9 +30,9 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
             return "The server shows no certificate";
         }
 
-        if (ChainError(certificate, chain, errors) is { } unknown)
+        if (ChainError(certificate, chain, errors) is { } error)
         {
-            return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
+            return $"The server's certificate, {certificate.Subject}, {error}";
         }
 
         // The brackets are those around an IPv6 address.
@@ -63,8 +63,22 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         return chain.Build(certificate) ? null : Status(chain);
     }
 
-    private static string Status(X509Chain? chain) =>
-        string.Join(", ", (chain?.ChainStatus ?? []).Select(status => status.Status));
+    /// <summary>What is wrong with a chain, as the end of a sentence about its first certificate.</summary>
+    private static string Status(X509Chain? chain)
+    {
+        var errors = (chain?.ChainStatus ?? []).Select(status => status.Status).Distinct().ToList();
+        if (errors is not [X509ChainStatusFlags.NotTimeValid])
+        {
+            return $"is by no authority that is known here: {string.Join(", ", errors)}";
+        }
+
+        var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();
+        var expired = certificates.FindIndex(each => each.NotAfter < DateTime.Now);
+        return expired < 0
+            ? $"is not valid before {certificates.Max(each => each.NotBefore).ToUniversalTime():u}"
+            : (expired == 0 ? "" : $"is of a CA, {certificates[expired].Subject}, that ")
+                + $"has expired at {certificates[expired].NotAfter.ToUniversalTime():u}";
+    }
 }
 
 /// <summary>The CAs in a file, which is read again for each new connection.</summary>

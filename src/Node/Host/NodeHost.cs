@@ -161,6 +161,7 @@ internal sealed partial class NodeHost(
                 connections.Peers,
                 options.Security.Certificates?.ForPeers
             );
+            await using var watch = options.Security.Certificates?.StartWatching();
             var history = new History(options.ClusterId, folder.Identity.Epoch);
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
             {

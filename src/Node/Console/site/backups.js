@@ -14,10 +14,11 @@ export const title = 'Backups';
 const progress = ({ bytes: written, expectedBytes }) =>
   `being written: ${bytes(written)}${expectedBytes ? ` of about ${bytes(expectedBytes)}` : ''}`;
 
-function archiveLag({ archivedRevision, archiveLagSeconds }) {
+function archiveLag({ archivedRevision, archiveLagSeconds, leaderlessTables }) {
   if (archiveLagSeconds === undefined) return 'off';
   if (archivedRevision === undefined) return 'waits for its first backup';
-  return `revision ${number(archivedRevision)}, ${duration(archiveLagSeconds * 1000)} behind`;
+  const leftOut = leaderlessTables ? '; tables without a leader are as old as the newest backup' : '';
+  return `revision ${number(archivedRevision)}, ${duration(archiveLagSeconds * 1000)} behind${leftOut}`;
 }
 
 export function mount(root) {

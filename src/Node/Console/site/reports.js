@@ -120,14 +120,16 @@ function certificate(add, { id, report }) {
       DOCTOR,
     );
   }
-  const { notBefore, notAfter } = report.certificate;
+  const { notBefore, chainNotAfter } = report.certificate;
+  const notAfter = chainNotAfter ?? report.certificate.notAfter;
+  const what = notAfter === report.certificate.notAfter ? 'certificate' : 'CA';
   const now = Date.parse(report.now);
   const left = Date.parse(notAfter) - now;
   if (left <= 0 || Date.parse(notBefore) > now) {
     const span = `from ${moment(notBefore)} until ${moment(notAfter)}`;
-    add('critical', `certificate-${id}`, `The certificate of ${id} is valid only ${span}.`, 'Replace it.', DOCTOR);
+    add('critical', `certificate-${id}`, `The ${what} of ${id} is valid only ${span}.`, 'Replace it.', DOCTOR);
   } else if (left < CERTIFICATE_SOON_MS) {
-    add('warning', `certificate-${id}`, `The certificate of ${id} expires in ${age(left)}.`, 'Replace it.', DOCTOR);
+    add('warning', `certificate-${id}`, `The ${what} of ${id} expires in ${age(left)}.`, 'Replace it.', DOCTOR);
   }
 }
 

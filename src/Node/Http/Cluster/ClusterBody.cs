@@ -124,7 +124,11 @@ internal sealed record BackupBody(
         long? ArchivedRevision,
     [Described("The age of the last moment at which the archive had everything.")] double? ArchiveLagSeconds,
     [Described("The value of `--archive-every`.")] double? ArchiveEverySeconds,
-    BackupUploadBody? Upload
+    BackupUploadBody? Upload,
+    [Described("How many tables have no leader; absent for none. Segments lack them, so they are as old as `at`.")]
+        int? LeaderlessTables,
+    [Described("Why old files were not removed after the last full backup; absent when they were.")]
+        string? RemovalError
 );
 
 [Described("The full backup or increment that is being written; absent when there is none.", Name = "BackupUpload")]

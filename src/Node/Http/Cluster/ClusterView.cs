@@ -68,7 +68,7 @@ internal static class ClusterView
             status.Configuration,
             Disk: usage is null ? null : ToBody(space!, usage),
             Members: [.. status.Members.Select(member => ToBody(member, status.LastIndex))],
-            Backup: api.Backups.Report is { } report ? ToBody(report) : null,
+            Backup: api.Backups.Report is { } report ? ToBody(report, api.Leaderless?.TableCount) : null,
             Load: new(
                 LatencyBody.Of(load.Reads.Read()),
                 LatencyBody.Of(load.Writes.Read()),
@@ -100,7 +100,7 @@ internal static class ClusterView
         );
     }
 
-    private static BackupBody ToBody(BackupReport report)
+    private static BackupBody ToBody(BackupReport report, int? leaderlessTables)
     {
         var newest = report.Newest;
         var segments = report.Segments;
@@ -123,7 +123,9 @@ internal static class ClusterView
                     upload.WrittenBytes,
                     upload.ExpectedBytes is > 0 and var expected ? expected : null
                 )
-                : null
+                : null,
+            leaderlessTables > 0 ? leaderlessTables : null,
+            report.RemovalError
         );
     }
 

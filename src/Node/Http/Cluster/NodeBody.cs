@@ -88,7 +88,15 @@ internal sealed record PlacedBody(
 /// </summary>
 internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
 
-internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateTime NotAfter);
+internal sealed record CertificateBody(
+    string Subject,
+    DateTime NotBefore,
+    DateTime NotAfter,
+    [Described("The earliest end of the certificate and the CAs above it.")] DateTime ChainNotAfter,
+    [Described("The subject of the certificate with that end.")] string FirstToExpire,
+    [Described("The SHA-256 of the public key of its CA; absent when that is not in `--tls-ca`.")] string? Authority,
+    [Described("The same for each CA in `--tls-ca`.")] string[] TrustedAuthorities
+);
 
 [Described("The latency of an operation over its last 1,024 runs, in milliseconds.", Name = "Latency")]
 internal sealed record LatencyBody(

@@ -79,11 +79,15 @@ internal static class NodeView
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
             Copies: ReadReplica(api),
-            Certificate: options.Security.Certificates?.Certificate is { } certificate
+            Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(
                     certificate.Subject,
                     certificate.NotBefore.ToUniversalTime(),
-                    certificate.NotAfter.ToUniversalTime()
+                    certificate.NotAfter.ToUniversalTime(),
+                    chain.NotAfter,
+                    chain.FirstToExpire,
+                    chain.Authority,
+                    chain.TrustedAuthorities
                 )
                 : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),

@@ -336,7 +336,8 @@ internal static class Series
     // The node's certificate.
     public static readonly SeriesDefinition CertificateExpiry = Gauge(
         "raftcluster_certificate_expiry_timestamp_seconds",
-        "Expiry time of the node's certificate, in seconds since the Unix epoch; missing without --tls-cert."
+        "Earliest expiry time of the node's certificate and its CAs, in seconds since the Unix epoch; missing without "
+            + "--tls-cert."
     );
 
     // HTTP. The bounds allow for this many pairs of a route and a method, with 8 status codes each on average.

@@ -27,9 +27,9 @@ internal sealed class ServingCollector(
         }
 
         writer.Set(Series.Staleness, freshness.Staleness?.TotalSeconds);
-        if (options.Security.Certificates?.Certificate.NotAfter is { } end)
+        if (options.Security.Certificates?.Chain.NotAfter is { } end)
         {
-            writer.Set(Series.CertificateExpiry, (end.ToUniversalTime() - DateTime.UnixEpoch).TotalSeconds);
+            writer.Set(Series.CertificateExpiry, (end - DateTime.UnixEpoch).TotalSeconds);
         }
 
         CollectFeeds(writer);

@@ -154,7 +154,8 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition ArchiveLag = _all.Gauge(
         "raftcluster_archive_lag_seconds",
-        "Time since the archive was last up to date; missing without --archive-every."
+        "Time since the archive was last up to date, except for tables without a leader; missing without "
+            + "--archive-every."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Authentication;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
 
@@ -47,9 +48,10 @@ internal sealed class HealthProbe : IDisposable
             when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
             // A cancellation that the caller did not request is the time limit.
+            var reason = (failure.InnerException as AuthenticationException ?? failure).Message;
             return new HealthResponse(
                 Passed: false,
-                $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}"
+                $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {reason}"
             );
         }
     }

@@ -45,7 +45,9 @@ internal static class BareServer
                 endpoint,
                 static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance)
             );
-            _ = endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
+            _ = endpoint.UseHttps(
+                new TlsHandshakeCallbackOptions { OnConnection = hello => new(protection!.TlsFor(hello.Connection)) }
+            );
         }
         else if (protection?.Plaintext is { } plaintext)
         {

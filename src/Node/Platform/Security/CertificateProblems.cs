@@ -48,7 +48,7 @@ internal static class CertificateProblems
                     Reason.Time,
                     $"the certificate of {certificate.Subject}, or its CA's, does not hold now: "
                         + $"it is from {certificate.NotBefore.ToUniversalTime():u} to "
-                        + $"{certificate.NotAfter.ToUniversalTime():u}"
+                        + $"{set.Chain.NotAfter:u}"
                 )
             );
         }

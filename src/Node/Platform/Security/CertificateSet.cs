@@ -24,6 +24,9 @@ internal sealed record CertificateSet(
     ImmutableArray<string> Unreadable
 )
 {
+    /// <summary>The chain from the node's certificate to its CA.</summary>
+    public CertificateChain Chain { get; } = ChainOf(Certificate, Authorities, [.. Context.IntermediateCertificates]);
+
     /// <summary>Parses the contents of the files.</summary>
     /// <param name="files">The paths of the files.</param>
     /// <param name="contents">The bytes of the certificate file, the key file and the CA file, in order.</param>
@@ -104,19 +107,37 @@ internal sealed record CertificateSet(
         Oid? usage = null
     )
     {
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
-        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+        using var chain = NewChain(authorities, intermediates);
         if (usage is not null)
         {
             _ = chain.ChainPolicy.ApplicationPolicy.Add(usage);
         }
 
+        return chain.Build(certificate) ? [] : chain.ChainStatus;
+    }
+
+    private static CertificateChain ChainOf(
+        X509Certificate2 certificate,
+        X509Certificate2Collection authorities,
+        X509Certificate2[] intermediates
+    )
+    {
+        using var chain = NewChain(authorities, intermediates);
+        _ = chain.Build(certificate);
+        return CertificateChain.Of([certificate, .. chain.ChainElements.Select(each => each.Certificate)], authorities);
+    }
+
+    private static X509Chain NewChain(X509Certificate2Collection authorities, X509Certificate2[] intermediates)
+    {
+        var chain = new X509Chain();
+        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+        chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
+        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+
         // There is no revocation. A stolen key is excluded by replacing the CA: docs/operate/security.md.
         chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         chain.ChainPolicy.DisableCertificateDownloads = true;
-        return chain.Build(certificate) ? [] : chain.ChainStatus;
+        return chain;
     }
 
     /// <summary>The certificates that a file holds.</summary>

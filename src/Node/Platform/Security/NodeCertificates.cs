@@ -1,6 +1,9 @@
+using System.Collections.Concurrent;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Faults;
 
@@ -14,6 +17,8 @@ namespace RaftCluster.Node.Platform.Security;
 /// </summary>
 internal sealed partial class NodeCertificates : IPeerProtection
 {
+    private const int MaxLoggedErrors = 100;
+
     // This node's certificate and the nodes' CAs. Current is reloaded when the files change, so each handshake reads it
     // again. Its Validate checks that a certificate is from those CAs, but not which node it names.
     private readonly WatchedFiles<CertificateSet> _files;
@@ -21,13 +26,16 @@ internal sealed partial class NodeCertificates : IPeerProtection
     // Logs who still connects without TLS; null unless TLS is optional.
     private readonly PlaintextCallers? _plaintextCallers;
     private readonly ILogger _log;
-    private string? _lastError;
+    private readonly TimeProvider _time;
+    private readonly AdmittedPeers _admitted = new();
+    private readonly ConcurrentDictionary<string, bool> _loggedErrors = [];
     private Member? _self;
 
     private NodeCertificates(TlsOptions options, TimeProvider time, ILogger log)
     {
         _plaintextCallers = options.IsOptional ? new PlaintextCallers(time, log) : null;
         _log = log;
+        _time = time;
         Clients = options.ClientAuthorities is { } clients
             ? new ClientAuthorities(clients, options.IsClientRequired, time, log)
             : null;
@@ -68,6 +76,9 @@ internal sealed partial class NodeCertificates : IPeerProtection
     /// <summary>The certificate that this node presents now.</summary>
     public X509Certificate2 Certificate => _files.Current.Certificate;
 
+    /// <summary>The chain of that certificate.</summary>
+    public CertificateChain Chain => _files.Current.Chain;
+
     /// <summary>Whether plaintext connections are accepted too.</summary>
     public bool IsOptional => _plaintextCallers is not null;
 
@@ -93,7 +104,17 @@ internal sealed partial class NodeCertificates : IPeerProtection
                         AllowTlsResume = false,
                     },
             _plaintextCallers
-        );
+        )
+        {
+            // A client's certificate is checked for each request. Any other has passed only as a node's.
+            OnAccepted = (connection, presented, chain) =>
+            {
+                if (Clients is { IsRequired: true } && Clients.Identify(presented, chain).Error is not null)
+                {
+                    Admit(connection, presented, chain);
+                }
+            },
+        };
 
     /// <summary>
     /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs. Which node it
@@ -108,9 +129,17 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     ClientCertificateRequired = true,
                     RemoteCertificateValidationCallback = (_, presented, chain, _) =>
                         LogRejection("a node that calls", _files.Current.Validate(presented, chain)) is null,
+                    // A resumed session has no certificate chain to check against other CAs.
+                    AllowTlsResume = false,
                 },
             _plaintextCallers
-        );
+        )
+        {
+            OnAccepted = Admit,
+        };
+
+    /// <summary>Starts to watch the files and the open connections, until the result is disposed.</summary>
+    public CertificateWatch StartWatching() => new(_files, _admitted, _time, _log);
 
     /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
     /// <param name="known">
@@ -135,7 +164,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
         new()
         {
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                _files.Current.Validate(presented, chain) is null,
+                // A false would hide the reason, such as an expiry.
+                _files.Current.Validate(presented, chain)
+                    is { } error
+                    ? throw new AuthenticationException(error)
+                    : presented is not null,
             LocalCertificateSelectionCallback = SelectClientCertificate,
         };
 
@@ -155,11 +188,23 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     new SslClientAuthenticationOptions
                     {
                         ClientCertificateContext = set.Context,
+                        AllowTlsResume = false,
                         RemoteCertificateValidationCallback = (_, presented, chain, _) =>
                         {
                             // The exception of a failed handshake lacks the reason, so it is kept for the log.
                             error =
                                 set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
+                            if (error is null)
+                            {
+                                _admitted.Add(
+                                    set,
+                                    presented!,
+                                    chain,
+                                    () => connection.CanRead,
+                                    () => Close(connection)
+                                );
+                            }
+
                             return error is null;
                         },
                     },
@@ -194,6 +239,25 @@ internal sealed partial class NodeCertificates : IPeerProtection
                 $"the certificate that {caller} shows names {string.Join(", ", NamesOf(certificate))}, and not {caller}"
                     + (known is null ? "" : $" or {known.Url.Host}"),
         };
+
+    private void Admit(ConnectionContext connection, X509Certificate2 presented, X509Chain? sent)
+    {
+        var closed = connection.ConnectionClosed;
+        _admitted.Add(_files.Current, presented, sent, () => !closed.IsCancellationRequested, connection.Abort);
+    }
+
+    /// <summary>Ends an outgoing connection as if the other node had, so that its owner connects again.</summary>
+    private static void Close(Stream connection)
+    {
+        try
+        {
+            (connection as NetworkStream)?.Socket.Shutdown(SocketShutdown.Both);
+        }
+        catch (Exception closed) when (closed is SocketException or ObjectDisposedException)
+        {
+            // It has just ended by itself.
+        }
+    }
 
     /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
     private X509Certificate2 SelectClientCertificate(
@@ -243,12 +307,16 @@ internal sealed partial class NodeCertificates : IPeerProtection
     }
 
     /// <summary>
-    /// Logs a validation error and returns it. A repeat of the last one is not logged, because a rejected peer keeps
-    /// retrying.
+    /// Logs a validation error and returns it. A repeat is not logged, because rejected peers keep retrying.
     /// </summary>
     private string? LogRejection(string who, string? error)
     {
-        if (error is not null && Interlocked.Exchange(ref _lastError, error) != error)
+        if (_loggedErrors.Count > MaxLoggedErrors)
+        {
+            _loggedErrors.Clear();
+        }
+
+        if (error is not null && _loggedErrors.TryAdd(error, true))
         {
             LogDoubt(_log, who, error);
         }

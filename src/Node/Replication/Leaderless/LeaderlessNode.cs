@@ -164,6 +164,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics => _services.Metrics;
 
+    /// <summary>How many tables have no leader.</summary>
+    public int TableCount => Tables.Leaderless.Count;
+
     /// <summary>
     /// How many tables of this node's replica may lack rows that it acknowledged. That is all of them while it can't
     /// use its folder after a recovery.

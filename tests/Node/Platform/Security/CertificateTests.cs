@@ -1,12 +1,17 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Host;
+using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Client;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Platform.Security;
@@ -259,6 +264,91 @@ public sealed class CertificateTests : IDisposable
         File.AppendAllText(files.Authorities, "-----BEGIN CERTIFICATE-----\nMIIBhroken\n-----END CERTIFICATE-----\n");
         _ = NodeCertificates.Open(files, TimeProvider.System, log);
         Assert.Contains("certificate 3, which begins in line", Assert.Single(log.Lines), StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Connection_ends_when_its_CA_is_taken_out(bool atCaller)
+    {
+        var (time, log) = (new FakeTimeProvider(_now), new LogLines());
+        var other = Directory.CreateDirectory(Path.Combine(_folder, "other")).FullName;
+        CertificateFiles.MakeAuthority(other, TimeSpan.FromDays(30), _now);
+        CertificateFiles.MakeNode(other, "n1", [], TimeSpan.FromDays(20), _now);
+        CertificateFiles.MakeNode(_folder, "n2", [], TimeSpan.FromDays(20), _now);
+        var (newCa, oldCa) = (
+            File.ReadAllText(Files(other, "n1").Authorities),
+            File.ReadAllText(Files(_folder, "n2").Authorities)
+        );
+        File.WriteAllText(Files(other, "n1").Authorities, $"{newCa}\n{oldCa}");
+        File.WriteAllText(Files(_folder, "n2").Authorities, $"{newCa}\n{oldCa}");
+        var n1 = NodeCertificates.Open(Files(other, "n1"), time, log);
+        var n2 = NodeCertificates.Open(Files(_folder, "n2"), time, log);
+        await using var watch = n1.StartWatching();
+        var address = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
+        await using var listener = await PeerListener.StartAsync(
+            address,
+            connection => connection.Transport.Input.CopyToAsync(connection.Transport.Output),
+            NullLoggerFactory.Instance,
+            time,
+            new NodeConnections(ConnectionLimits.OfProcess(null), NullLoggerFactory.Instance, time).Peers,
+            (atCaller ? n2 : n1).ForPeers
+        );
+        using var socket = new TcpClient();
+        await socket.ConnectAsync(address, Cancellation);
+        var called = new Member(atCaller ? "n2" : "n1", new Uri("https://127.0.0.1:8001"), address);
+        await using var stream = await (atCaller ? n1 : n2).ProtectAsync(socket.GetStream(), called, Cancellation);
+        await stream.WriteAsync(new byte[1], Cancellation);
+        Assert.Equal(1, await stream.ReadAsync(new byte[1], Cancellation));
+
+        File.WriteAllText(Files(other, "n1").Authorities, newCa);
+        time.Advance(TimeSpan.FromSeconds(6));
+        var end = await Record.ExceptionAsync(() => stream.ReadExactlyAsync(new byte[1], Cancellation).AsTask());
+        Assert.IsType<IOException>(end, exactMatch: false);
+    }
+
+    [Fact]
+    public async Task Expiry_is_the_earliest_in_the_chain_and_is_logged()
+    {
+        var (time, log) = (new FakeTimeProvider(_now), new LogLines());
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=ca", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
+        using var authority = request.CreateSelfSigned(_now.AddDays(-1), _now.AddDays(2));
+        using var ownKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using var own = new CertificateRequest("CN=n1", ownKey, HashAlgorithmName.SHA256).Create(
+            authority.SubjectName,
+            X509SignatureGenerator.CreateForECDsa(key),
+            _now.AddDays(-1),
+            _now.AddDays(300),
+            [1]
+        );
+        var files = Files(_folder, "n1");
+        File.WriteAllText(files.Authorities, authority.ExportCertificatePem());
+        File.WriteAllText(files.Certificate, own.ExportCertificatePem());
+        File.WriteAllText(files.Key, ownKey.ExportPkcs8PrivateKeyPem());
+        var certificates = NodeCertificates.Open(files, time, log);
+        Assert.Equal(authority.NotAfter.ToUniversalTime(), certificates.Chain.NotAfter);
+        Assert.Equal(certificates.Chain.Authority, Assert.Single(certificates.Chain.TrustedAuthorities));
+
+        await using var watch = certificates.StartWatching();
+        time.Advance(TimeSpan.FromSeconds(1));
+        await log.WhenLoggedAsync();
+        Assert.Contains("CN=ca expires at", Assert.Single(log.Lines), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Client_names_an_expired_certificate_as_that()
+    {
+        CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(1), _now - TimeSpan.FromDays(2));
+        var files = Files(_folder, "n1");
+        using var expired = X509CertificateLoader.LoadCertificateFromFile(files.Certificate);
+        var trust = new RaftCluster.Client.ServerTrust(
+            new RaftCluster.Client.AuthoritiesFile(files.Authorities).Newest
+        );
+        Assert.Contains(
+            "CN=n1, has expired at",
+            trust.ValidationError("n1", expired, null, SslPolicyErrors.None),
+            StringComparison.Ordinal
+        );
     }
 
     /// <summary>what is wrong with which file → what is said</summary>

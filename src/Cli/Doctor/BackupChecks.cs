@@ -1,0 +1,96 @@
+namespace RaftCluster.Cli;
+
+/// <summary>The doctor's checks of scheduled backups.</summary>
+internal static class BackupChecks
+{
+    /// <summary>Checks the backups of one node.</summary>
+    internal static IEnumerable<Finding> Of(ExaminedNode node) => [.. Backups(node), .. Archive(node), .. Limits(node)];
+
+    /// <summary>Reports a cluster without backups. It is only a note, because another program may save them.</summary>
+    internal static IEnumerable<Finding> OfCluster(IReadOnlyList<ExaminedNode> nodes)
+    {
+        if (nodes.Count > 0 && nodes.All(node => node.View.Status is { Backup: null }))
+        {
+            yield return new Finding(
+                Severity.Note,
+                "backup",
+                Node: null,
+                "no node makes backups",
+                "Start the nodes with --backup-folder or --backup-url, unless you run 'raftctl backup save' regularly."
+            );
+        }
+    }
+
+    private static IEnumerable<Finding> Backups(ExaminedNode node)
+    {
+        if (node.View.Status?.Backup is { } backup)
+        {
+            yield return backup switch
+            {
+                { Error: { } error } => new Finding(
+                    Severity.Warning,
+                    "backup",
+                    node.Name,
+                    $"the backups in {backup.Folder} fail: {error}",
+                    $"Until that is mended, the newest one is "
+                        + $"{(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes "
+                        + $"one elsewhere."
+                ),
+                { At: null } => new Finding(
+                    Severity.Note,
+                    "backup",
+                    node.Name,
+                    $"none in {backup.Folder} yet: the first one is being made"
+                ),
+                _ => new Finding(Severity.Good, "backup", node.Name, $"made in {backup.Folder}"),
+            };
+        }
+    }
+
+    private static IEnumerable<Finding> Archive(ExaminedNode node)
+    {
+        if (node.View.Status?.Backup is { } backup && ArchiveText.Lag(backup) is { } lag)
+        {
+            var message = $"the archive in {backup.Folder} {lag}";
+            yield return ArchiveText.IsBehind(backup)
+                ? new Finding(
+                    Severity.Warning,
+                    "archive",
+                    node.Name,
+                    message,
+                    "It lacks the newer writes. Check that the node has a leader, and see 'raftctl status' for errors."
+                )
+                : new Finding(Severity.Good, "archive", node.Name, message);
+        }
+    }
+
+    private static IEnumerable<Finding> Limits(ExaminedNode node)
+    {
+        if (node.View.Status?.Backup is not { } backup)
+        {
+            yield break;
+        }
+
+        if (ArchiveText.LeaderlessAge(backup) is { } age)
+        {
+            yield return new Finding(
+                Severity.Note,
+                "archive",
+                node.Name,
+                $"the archive in {backup.Folder} {age}",
+                "To lose less of them, shorten --backup-every, and add --backup-increments."
+            );
+        }
+
+        if (backup.RemovalError is { } error)
+        {
+            yield return new Finding(
+                Severity.Note,
+                "backup",
+                node.Name,
+                $"old files stay in {backup.Folder}: {error}",
+                "Allow the node to delete files there, or remove old ones by a lifecycle rule."
+            );
+        }
+    }
+}

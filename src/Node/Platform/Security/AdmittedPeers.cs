@@ -1,0 +1,61 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>
+/// The open connections whose other end was accepted as a node. TLS checks a certificate only in the handshake, so
+/// without this a stolen key would keep its connections after its CA is taken out. Thread-safe.
+/// </summary>
+internal sealed class AdmittedPeers
+{
+    // Each connection, with the CAs against which it was last checked. The files may change during a handshake, so a
+    // new connection has none.
+    private readonly ConcurrentDictionary<Peer, CertificateSet?> _peers = new();
+
+    /// <summary>Records a connection during its handshake.</summary>
+    /// <param name="set">This node's own certificates.</param>
+    /// <param name="presented">The other end's certificate.</param>
+    /// <param name="sent">The chain that came with it.</param>
+    /// <param name="isOpen">Whether the connection is still open.</param>
+    /// <param name="close">Ends it.</param>
+    public void Add(CertificateSet set, X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
+    {
+        // The handshake's certificates do not outlive it. A node that calls the HTTP port sends no intermediate ones.
+        IEnumerable<X509Certificate2> intermediates = sent?.ChainPolicy.ExtraStore ?? [];
+        byte[][] copies = [.. intermediates.Concat(set.Context.IntermediateCertificates).Select(each => each.RawData)];
+        _peers[new Peer(presented.GetRawCertData(), copies, isOpen, close)] = null;
+    }
+
+    /// <summary>Forgets closed connections, and closes those whose certificates lead to none of these CAs.</summary>
+    /// <returns>The subjects of those certificates.</returns>
+    public HashSet<string> CloseUntrusted(CertificateSet set)
+    {
+        var closed = new HashSet<string>();
+        foreach (var (peer, checkedWith) in _peers)
+        {
+            if (!peer.IsOpen())
+            {
+                _peers.TryRemove(peer, out _);
+            }
+            else if (!ReferenceEquals(checkedWith, set))
+            {
+                using var certificate = X509CertificateLoader.LoadCertificate(peer.Certificate);
+                var intermediates = Array.ConvertAll(peer.Intermediates, X509CertificateLoader.LoadCertificate);
+                var errors = CertificateSet.StatusOf(certificate, set.Authorities, intermediates);
+                _peers[peer] = set;
+
+                // An expiry withdraws no trust. Closing would stop a cluster while its certificates are being renewed.
+                if (Array.Exists(errors, error => error.Status != X509ChainStatusFlags.NotTimeValid))
+                {
+                    peer.Close();
+                    closed.Add(certificate.Subject);
+                }
+            }
+        }
+
+        return closed;
+    }
+
+    private sealed record Peer(byte[] Certificate, byte[][] Intermediates, Func<bool> IsOpen, Action Close);
+}

@@ -1,0 +1,72 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Platform.Security;
+
+/// <summary>
+/// The background task that closes the connections of nodes whose CA is taken out, and warns of an expiry.
+/// </summary>
+internal sealed partial class CertificateWatch : IAsyncDisposable
+{
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>From this long before an expiry, the node warns once a day. The alert has the same time.</summary>
+    private static readonly TimeSpan _expiresSoon = TimeSpan.FromDays(14);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    /// <summary>Starts the task.</summary>
+    public CertificateWatch(WatchedFiles<CertificateSet> files, AdmittedPeers peers, TimeProvider time, ILogger log) =>
+        _running = BackgroundTasks.RunAsync(
+            "certificates",
+            OnFailure.Restart,
+            stop => RunAsync(files, peers, time, log, stop),
+            _stopping.Token
+        );
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        _stopping.Dispose();
+    }
+
+    private static async Task RunAsync(
+        WatchedFiles<CertificateSet> files,
+        AdmittedPeers peers,
+        TimeProvider time,
+        ILogger log,
+        CancellationToken token
+    )
+    {
+        using var timer = new PeriodicTimer(_interval, time);
+        int? warnedDaysLeft = null;
+        while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
+        {
+            var set = files.Current;
+            foreach (var subject in peers.CloseUntrusted(set))
+            {
+                LogClosed(log, subject);
+            }
+
+            var left = set.Chain.NotAfter - time.GetUtcNow().UtcDateTime;
+            var daysLeft = (int)Math.Floor(left.TotalDays);
+            if (left < _expiresSoon && daysLeft != warnedDaysLeft)
+            {
+                warnedDaysLeft = daysLeft;
+                LogExpiry(log, set.Chain.FirstToExpire, daysLeft < 0 ? "expired" : "expires", set.Chain.NotAfter);
+            }
+        }
+    }
+
+    [LoggerMessage(1808, LogLevel.Information, "closed the connections of {Subject}: its CA is no longer in --tls-ca")]
+    private static partial void LogClosed(ILogger log, string subject);
+
+    [LoggerMessage(
+        1809,
+        LogLevel.Warning,
+        "the certificate of {Subject} {Verb} at {End:u}: from then on, new connections to this node fail"
+    )]
+    private static partial void LogExpiry(ILogger log, string subject, string verb, DateTime end);
+}
