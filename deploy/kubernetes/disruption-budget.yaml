@@ -8,5 +8,7 @@ metadata:
     app.kubernetes.io/name: raftcluster
 spec:
   maxUnavailable: 1
+  # Without a leader no pod is ready, and then no machine could be drained.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app.kubernetes.io/name: raftcluster }

@@ -57,8 +57,10 @@ spec:
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           envFrom:
             - configMapRef: { name: raftcluster }
           env:
@@ -84,19 +86,19 @@ spec:
           # The probes need no token. A node listens once its data is open, which may take minutes with a long log.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: HTTP }
+            failureThreshold: 300
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 300
           livenessProbe:
             httpGet: { path: /livez, port: http, scheme: HTTP }
+            failureThreshold: 3
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 3
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: HTTP }
+            failureThreshold: 2
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 2
           lifecycle:
             # Clients still come until the services have dropped the pod.
             preStop: { sleep: { seconds: 3 } }

@@ -33,6 +33,14 @@ nodeSelector: { fast: "yes" }
 tolerations: [{ key: store, operator: Exists }]
 priorityClassName: system-cluster-critical
 serviceAccountName: "42"
+serviceAccount: { create: true, annotations: { example.com/role: "1" } }
+commonLabels: { team: "no" }
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms: [{ matchExpressions: [{ key: fast, operator: Exists }] }]
+probes: { startup: { initialDelaySeconds: 5 } }
+disruptionBudget: { maxUnavailable: 2 }
 podAnnotations: { note: "a: b" }
 podLabels: { tier: "1" }
 extraEnv: [{ name: RAFT_SITE_TOKENS, value: /sites/tokens }]

@@ -11,7 +11,12 @@ image:
   # The names of Secrets.
   pullSecrets: []
 
-# The number of nodes, 3 to 9. Raise it at any time. Remove the last members before you lower it.
+# The beginning of all objects' names. Empty for RELEASE-raftcluster. Another name is another cluster.
+fullnameOverride: ""
+# Labels for all objects, and for the nodes' pods.
+commonLabels: {}
+
+# The number of nodes, 3 to 9, or 1 for tests. Raise it at any time. Remove the last members before you lower it.
 replicas: 3
 # The value of replicas at the first start, or 0 after a restore. Helm records it; 'helm template' assumes 3.
 initialReplicas: null
@@ -25,7 +30,8 @@ storage:
   size: 10Gi
   # Empty for the default class.
   className: ""
-  # ReadWriteOnce, if the storage driver does not have this mode.
+  # ReadWriteOnce, if the storage driver does not have this mode. Also on Kubernetes 1.30 and 1.31, whose kubelets may
+  # not apply fsGroup to it, so that the node can't write.
   accessMode: ReadWriteOncePod
 
 resources:
@@ -36,6 +42,11 @@ resources:
 # Further options of the nodes, without the hyphens in front: { keep-history: 48h }. See docs/reference/configuration.md.
 options:
   log-format: json
+
+# The chart generates a CA and a token for a new cluster, and keeps them. It refuses to where that could replace a running
+# cluster's: under 'helm template', which can't see them, and when the pods have other secrets. true allows it anyway.
+# With Argo CD, leave it false and bring your own secrets: every rendering would make new ones.
+generateSecrets: false
 
 tls:
   # TLS for clients, and mutual TLS between the nodes. By default the chart generates a CA and a certificate.
@@ -65,6 +76,8 @@ archive:
   every: 10s
   backupEvery: 24h
   backupKeep: 7
+  # Tables without a leader are only in backups. To save them each hour, set backupEvery: 1h, and
+  # options: { backup-increments: 23 }.
   # Public keys of age, to which all files are encrypted.
   recipients: []
   s3:
@@ -135,6 +148,15 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 serviceAccountName: ""
+serviceAccount:
+  # Creates that account, or one with the cluster's name.
+  create: false
+  # Such as eks.amazonaws.com/role-arn, for archive.s3.ambient.
+  annotations: {}
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1654
@@ -144,6 +166,11 @@ podSecurityContext:
   seccompProfile: { type: RuntimeDefault }
 
 # These apply to the nodes alone.
+# A podAntiAffinity here replaces that of spread.hosts.
+affinity: {}
+# Members of the probes to replace, as in liveness: { failureThreshold: 6 }.
+probes: { startup: {}, liveness: {}, readiness: {} }
+disruptionBudget: { enabled: true, maxUnavailable: 1 }
 podAnnotations: {}
 podLabels: {}
 extraEnv: []

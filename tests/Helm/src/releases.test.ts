@@ -56,6 +56,17 @@ test('a new name or a deleted certificate gets a certificate of the same CA', as
   await assert.rejects(release.deploy(), /raftcluster-ca, is missing/)
 })
 
+test('an upgrade that forgets the secrets of the cluster is refused', async () => {
+  const release = await Release.prepare('forgotten')
+  const own = { existingSecret: 'mine' }
+  await release.deploy({ tls: own, auth: own })
+  await assert.rejects(release.deploy({ auth: own }), /the Secret mine, and these values would replace its CA/)
+  await assert.rejects(release.deploy({ tls: own }), /the Secret mine, and these values would replace its token/)
+  await release.deploy({ generateSecrets: true })
+  await release.delete('Secret', 'raftcluster-admin')
+  await assert.rejects(release.deploy(), /would replace its token/)
+})
+
 test('shrinking is refused until the members are removed', async () => {
   const release = await Release.prepare('shrunk')
   await release.deploy({ replicas: 5 })

@@ -24,10 +24,11 @@ test('the chart passes the linter, and has the version of the product', async ()
 })
 
 test('the certificate covers the last pod that can be added', async () => {
-  const secret = find(await template({}, '--namespace=shop'), 'Secret', 'raftcluster-tls')
+  const secret = find(await template({ generateSecrets: true }, '--namespace=shop'), 'Secret', 'raftcluster-tls')
   const certificate = new X509Certificate(decode(secret, 'tls.crt'))
   assert.ok(certificate.checkIssued(new X509Certificate(decode(secret, 'ca.crt'))))
-  for (const host of ['raftcluster-8', 'raftcluster-8.raftcluster-nodes.shop.svc', 'raftcluster.shop.svc']) {
+  const pod = 'raftcluster-8.raftcluster-nodes.shop.svc'
+  for (const host of ['raftcluster-8', pod, `${pod}.cluster.local`, 'raftcluster.shop.svc']) {
     assert.ok(certificate.checkHost(host), host)
   }
 })
@@ -35,11 +36,12 @@ test('the certificate covers the last pod that can be added', async () => {
 test('an IP address among the extra names is an address of the certificate', async () => {
   const addresses = ['10.0.0.1', 'fd00::1']
   const extraNames = ['raft.example', ...addresses]
-  const secret = find(await template({ tls: { extraNames } }), 'Secret', 'raftcluster-tls')
+  const secret = find(await template({ generateSecrets: true, tls: { extraNames } }), 'Secret', 'raftcluster-tls')
   const certificate = new X509Certificate(decode(secret, 'tls.crt'))
   assert.ok(certificate.checkHost('raft.example') && addresses.every(address => certificate.checkIP(address)))
 
-  const objects = await template({ tls: { extraNames, certManager: { enabled: true, issuerRef: { name: 'ca' } } } })
+  const certManager = { enabled: true, issuerRef: { name: 'ca' } }
+  const objects = await template({ ...ownSecrets, tls: { extraNames, certManager } })
   const { spec } = find<Resource<{ dnsNames: string[], ipAddresses: string[] }>>(objects, 'Certificate')
   assert.deepEqual([spec.dnsNames.at(-1), spec.ipAddresses], ['raft.example', addresses])
 })
@@ -69,9 +71,38 @@ test('without an API server, only initialReplicas nodes start a cluster', async 
     variable(find<StatefulSet>(await template({ ...ownSecrets, ...values }), 'StatefulSet'), 'RAFT_MEMBERS')
       ?.split(',').length
   assert.equal(await founders({}), 3)
+  assert.equal(await founders({ replicas: 1 }), 1)
   assert.equal(await founders({ replicas: 5 }), undefined)
   assert.equal(await founders({ replicas: 5, initialReplicas: 5 }), 5)
   assert.equal(await founders({ initialReplicas: 0 }), undefined)
+})
+
+test('without an API server, no CA and no token is generated unasked', async () => {
+  await assert.rejects(template({ auth: ownSecrets.auth }), /would replace the CA/)
+  await assert.rejects(template({ tls: ownSecrets.tls }), /would replace the token/)
+})
+
+test('the usual values of charts reach the objects', async () => {
+  const nodeAffinity = { preferredDuringSchedulingIgnoredDuringExecution: [] }
+  const objects = await template({
+    ...ownSecrets,
+    fullnameOverride: 'db',
+    commonLabels: { team: 'a' },
+    affinity: { nodeAffinity },
+    serviceAccount: { create: true },
+    probes: { liveness: { failureThreshold: 6 } },
+    containerSecurityContext: { runAsUser: 7 },
+    disruptionBudget: { enabled: false },
+  })
+  assert.ok(objects.every(object => JSON.stringify(object.metadata).includes('"team":"a"')))
+  assert.ok(objects.every(object => object.metadata.name.startsWith('db') && object.kind !== 'PodDisruptionBudget'))
+  find(objects, 'ServiceAccount', 'db')
+  const pod = JSON.stringify(find<StatefulSet>(objects, 'StatefulSet').spec.template)
+  for (const text of ['"team":"a"', 'nodeAffinity', 'podAntiAffinity', '"serviceAccountName":"db"', '"runAsUser":7',
+    '"failureThreshold":6,"periodSeconds":10', '"readOnlyRootFilesystem":true']) {
+    assert.ok(pod.includes(text), text)
+  }
+  assert.match(JSON.stringify(find(objects, 'Service', 'db')), /"appProtocol":"https"/)
 })
 
 test('values stay the text that they were', () => {
@@ -131,5 +162,6 @@ const wrong: [object, RegExp][] = [
 for (const [values, message] of wrong) {
   test(`${JSON.stringify(values)} is rejected`, () =>
     // The first line is the command.
-    assert.rejects(template(values), (error: Error) => message.test(error.message.replace(/.*/, ''))))
+    assert.rejects(template({ generateSecrets: true, ...values }), (error: Error) =>
+      message.test(error.message.replace(/.*/, ''))))
 }

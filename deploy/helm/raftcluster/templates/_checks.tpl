@@ -60,6 +60,37 @@
 {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
   {{- if hasKey ($values.podLabels | default dict) . }}
     {{- fail (printf "podLabels can't replace the chart's label %s." .) }}
+  {{- else if hasKey ($values.commonLabels | default dict) . }}
+    {{- fail (printf "commonLabels can't replace the chart's label %s." .) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Rejects a generated Secret that would, or might, replace the one that the nodes and clients know. It takes a dict:
+
+  root    the chart's context
+  value   tls or auth
+  volume  the name of the pods' volume
+  secret  the name of the generated Secret
+  isNew   whether it gets a new CA or token
+*/}}
+{{- define "raftcluster.checkSecret" -}}
+{{- $root := .root }}
+{{- $namespace := $root.Release.Namespace }}
+{{- $what := eq .value "tls" | ternary "CA" "token" }}
+{{- $remedy := printf "Set %s.existingSecret, or allow it with --set generateSecrets=true." .value }}
+{{- if not $root.Values.generateSecrets }}
+  {{- if empty (lookup "v1" "PersistentVolumeClaim" $namespace "") }}
+    {{- fail (printf "Helm can't look into Kubernetes here, so every rendering would replace the %s. %s %s" $what $remedy
+        "For a preview, use --dry-run=server.") }}
+  {{- end }}
+  {{- $set := lookup "apps/v1" "StatefulSet" $namespace (include "raftcluster.name" $root) }}
+  {{- range $volume := dig "spec" "template" "spec" "volumes" list $set }}
+    {{- $mounted := dig "secret" "secretName" "" $volume }}
+    {{- if and (eq $volume.name $.volume) (or $.isNew (ne $mounted $.secret)) }}
+      {{- fail (printf "The nodes use the Secret %s, and these values would replace its %s. %s" $mounted $what $remedy) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{/* The name of the cluster, which all objects' names begin with. */}}
 {{- define "raftcluster.name" -}}
-{{ .Release.Name }}{{ if not (contains "raftcluster" .Release.Name) }}-raftcluster{{ end }}
+{{- $suffix := contains "raftcluster" .Release.Name | ternary "" "-raftcluster" -}}
+{{ .Values.fullnameOverride | default (print .Release.Name $suffix) }}
 {{- end }}
 
 {{/* The label that selects this cluster's nodes. It is the only one in selectors, which can never change. */}}
@@ -14,6 +15,9 @@ namespace: {{ .Release.Namespace | quote }}
 labels:
   {{ include "raftcluster.selector" . }}
   app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  {{- with .Values.commonLabels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}
 
 {{/* The same with the labels by which Prometheus selects its objects. They may replace the chart's. */}}
@@ -55,6 +59,17 @@ new certificate. The pods' bare names are the members' ids: a node that missed t
   {{- $names = concat $names (list $service $host (printf "%s.svc" $host) (printf "%s.svc.cluster.local" $host)) }}
 {{- end }}
 {{- concat $names .Values.tls.extraNames | uniq | toJson }}
+{{- end }}
+
+{{/* Empty for the namespace's default account. */}}
+{{- define "raftcluster.serviceAccount" -}}
+{{ .Values.serviceAccountName | default ((.Values.serviceAccount).create | default false | ternary (include "raftcluster.name" .) "") }}
+{{- end }}
+
+{{/* The HTTP port of a service. A mesh such as Istio takes the name for plain HTTP, unless appProtocol says otherwise. */}}
+{{- define "raftcluster.httpPort" -}}
+{{- $protocol := get (dict "required" "https" "optional" "tcp") (include "raftcluster.tlsMode" .) -}}
+{ name: http, port: 8001, targetPort: http{{ with $protocol }}, appProtocol: {{ . }}{{ end }} }
 {{- end }}
 
 {{- define "raftcluster.tlsSecret" -}}

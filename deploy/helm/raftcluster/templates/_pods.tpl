@@ -3,7 +3,7 @@
 automountServiceAccountToken: false
 # Variables of services could begin with RAFT_, and a node rejects options that it does not know.
 enableServiceLinks: false
-{{- with .Values.serviceAccountName }}
+{{- with include "raftcluster.serviceAccount" . }}
 serviceAccountName: {{ quote . }}
 {{- end }}
 {{- with .Values.priorityClassName }}
@@ -33,10 +33,16 @@ securityContext: {{- toYaml . | nindent 2 }}
 image: {{ empty .digest | ternary $tagged (printf "%s@%s" .repository .digest) | quote }}
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+{{- /* 'helm upgrade --reuse-values' from an older chart lacks this value. */}}
+{{- $strict := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true }}
+{{- $_ := set $strict "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{- .Values.containerSecurityContext | default $strict | toYaml | nindent 2 }}
+{{- end }}
+
+{{/* The times of a probe. It takes a list of .Values.probes, the probe's name, and its period, timeout and threshold. */}}
+{{- define "raftcluster.probeTimes" -}}
+{{- $times := dict "periodSeconds" (index . 2) "timeoutSeconds" (index . 3) "failureThreshold" (index . 4) }}
+{{- mergeOverwrite $times (get (index . 0 | default dict) (index . 1) | default dict) | toYaml }}
 {{- end }}
 
 {{/* The spec of a node's volume claim. */}}

@@ -20,7 +20,7 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
 {{- end }}
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $name }}
 {{- $state := dict "claims" $claims "replicas" 0 "tls" "" }}
-{{- $initial := empty $allClaims | ternary 3 .Values.replicas }}
+{{- $initial := empty $allClaims | ternary (min 3 .Values.replicas) .Values.replicas }}
 {{- $recorded := dict }}
 {{- /* The record outlasts an uninstall. It means nothing once the volumes are gone too. */}}
 {{- if or $set $claims }}

@@ -1,6 +1,7 @@
 {{- if and .Values.auth.enabled (not .Values.auth.existingSecret) -}}
 {{- $secret := include "raftcluster.adminSecret" . }}
-{{- $stored := (lookup "v1" "Secret" .Release.Namespace $secret).data -}}
+{{- $stored := (lookup "v1" "Secret" .Release.Namespace $secret).data }}
+{{- include "raftcluster.checkSecret" (dict "root" . "value" "auth" "volume" "admin" "secret" $secret "isNew" (not $stored)) -}}
 # Generated once. It stays after an uninstall, as the volumes do.
 apiVersion: v1
 kind: Secret

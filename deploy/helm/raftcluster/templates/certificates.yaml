@@ -1,7 +1,8 @@
 {{- $name := include "raftcluster.name" . }}
 {{- $secret := include "raftcluster.tlsSecret" . }}
 {{- $names := include "raftcluster.certificateNames" . | fromJsonArray }}
-{{- $hosts := list }}
+{{- /* This name is not in the checksum below, so that a certificate without it stays. */}}
+{{- $hosts := list (printf "*.%s.cluster.local" (include "raftcluster.nodesDomain" .)) }}
 {{- $addresses := list }}
 {{- range $names }}
   {{- if regexMatch "^[0-9.]+$|:" . }}
@@ -31,6 +32,8 @@ spec:
 {{- $authority := (lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name)).data }}
 {{- $stored := lookup "v1" "Secret" .Release.Namespace $secret }}
 {{- $data := $stored.data }}
+{{- $isNew := not (or $stored $authority) }}
+{{- include "raftcluster.checkSecret" (dict "root" . "value" "tls" "volume" "tls" "secret" $secret "isNew" $isNew) }}
 {{- $checksum := toJson $names | sha256sum }}
 {{- /* Only a certificate that is missing, or has other names, is issued again. */}}
 {{- if ne $checksum (dig "metadata" "annotations" "checksum/names" "" $stored) }}

@@ -12,7 +12,7 @@ spec:
   type: {{ .Values.service.type }}
   selector: { {{ include "raftcluster.selector" . }} }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - {{ include "raftcluster.httpPort" . }}
 ---
 # For clients of tables without a leader: also nodes that know no leader. A pod has one readiness for all services, so
 # this one includes pods that start or stop, and clients must try again.
@@ -25,7 +25,7 @@ spec:
   publishNotReadyAddresses: true
   selector: { {{ include "raftcluster.selector" . }} }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - {{ include "raftcluster.httpPort" . }}
 ---
 # A name for each pod, ready or not. The nodes know each other by these names, which stay while addresses change.
 apiVersion: v1
@@ -39,5 +39,5 @@ spec:
   publishNotReadyAddresses: true
   selector: { {{ include "raftcluster.selector" . }} }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - {{ include "raftcluster.httpPort" . }}
     - { name: peer, port: 7001, targetPort: peer }

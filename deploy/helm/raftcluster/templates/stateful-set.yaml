@@ -25,7 +25,7 @@ spec:
       labels:
         {{ $selector }}
         app.kubernetes.io/instance: {{ .Release.Name | quote }}
-        {{- with .Values.podLabels }}
+        {{- with merge dict (.Values.podLabels | default dict) (.Values.commonLabels | default dict) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
@@ -41,6 +41,10 @@ spec:
       # 3 s before the stop, three steps of 5 s at most, and the disk.
       terminationGracePeriodSeconds: 45
       affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (.Values.affinity).podAntiAffinity }}
         podAntiAffinity:
           {{- if eq .Values.spread.hosts "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -55,6 +59,7 @@ spec:
                 labelSelector:
                   matchLabels: { {{ $selector }} }
           {{- end }}
+        {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -143,19 +148,13 @@ spec:
           # The probes need no token. A node listens once its data is open, which may take minutes with a long log.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: {{ upper $scheme }} }
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 300
+            {{- include "raftcluster.probeTimes" (list .Values.probes "startup" 2 2 300) | nindent 12 }}
           livenessProbe:
             httpGet: { path: /livez, port: http, scheme: {{ upper $scheme }} }
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 3
+            {{- include "raftcluster.probeTimes" (list .Values.probes "liveness" 10 5 3) | nindent 12 }}
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: {{ upper $scheme }} }
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 2
+            {{- include "raftcluster.probeTimes" (list .Values.probes "readiness" 2 2 2) | nindent 12 }}
           lifecycle:
             # Clients still come until the services have dropped the pod.
             preStop: { sleep: { seconds: 3 } }

@@ -1,0 +1,11 @@
+{{- if (.Values.serviceAccount).create -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "raftcluster.serviceAccount" . | quote }}
+  {{- include "raftcluster.metadata" . | nindent 2 }}
+  {{- with .Values.serviceAccount.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+automountServiceAccountToken: false
+{{- end }}
