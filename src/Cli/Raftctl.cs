@@ -87,6 +87,7 @@ internal static class Raftctl
             DeviceCommand.Create(terminal, globals),
             CertCommand.Create(terminal, globals),
             BackupCommand.Create(terminal, globals),
+            UndoCommand.Create(terminal, globals),
             RecoverCommand.Create(terminal, globals),
             LogCommand.Create(terminal, globals),
             CompactCommand.Create(terminal, globals),

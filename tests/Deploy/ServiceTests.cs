@@ -46,7 +46,9 @@ public sealed partial class ServiceTests
         Assert.Equal("/var/lib/raftcluster/node", plain.Data);
         Assert.Equal("n1", Assert.Single(plain.Members).Id);
 
-        var all = Settings.Select(line => line.TrimStart('#')).ToList();
+        var all = Settings
+            .Select(line => line.TrimStart('#').Replace("http://", "https://", StringComparison.Ordinal))
+            .ToList();
         Assert.True(all.Count >= 6, $"{all.Count} settings");
         // The addresses that are there already are those of a node by itself.
         string[] members =
@@ -58,7 +60,11 @@ public sealed partial class ServiceTests
             ),
         ];
         Assert.Equal(3, Read(members).Members.Length);
-        string[] joins = [.. unit, .. all.Where(line => !line.StartsWith("RAFT_MEMBERS", StringComparison.Ordinal))];
+        string[] joins =
+        [
+            .. unit,
+            .. all.Where(line => line.Split('=')[0] is not ("RAFT_MEMBERS" or "RAFT_FIRST_START")),
+        ];
         Assert.NotNull(Read(joins).Join);
     }
 

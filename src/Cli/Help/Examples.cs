@@ -177,6 +177,12 @@ internal static class Examples
             "raftctl backup restore monday.backup tuesday.backup --data ./new/n1 --node n1",
             "raftctl backup restore /backups --to-time 2027-01-31T17:59:00Z --data ./new/n1 --node n1",
         ],
+        ["undo"] =
+        [
+            "raftctl undo --table orders --to-time 2027-01-31T14:04:00+01:00",
+            "raftctl undo --prefix prices/ --to-revision 1234 --overwrite --yes",
+            "raftctl undo --table orders --to-time 2027-01-20T09:00:00Z --archive /backups",
+        ],
         ["recover"] =
         [
             "raftctl recover --data ./data/n1,./data/n3",

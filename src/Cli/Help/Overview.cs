@@ -64,6 +64,7 @@ internal static class Overview
             "Upkeep",
             [
                 ("backup", "Save, verify and restore backups"),
+                ("undo", "Bring a table or a prefix back as it was"),
                 ("compact", "Drop old history"),
                 ("rolling-restart", "Restart the nodes one after the other"),
                 ("upgrade", "Finish an upgrade"),

@@ -224,6 +224,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(CountLine))]
 [JsonSerializable(typeof(ImportLine))]
+[JsonSerializable(typeof(UndoLine))]
 [JsonSerializable(typeof(EtcdLine))]
 [JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(TokenLine))]

@@ -261,6 +261,24 @@ public partial class TableCatalog
             ?? throw Requests.Malformed("a list of tables");
     }
 
+    /// <summary>Returns the last revision up to a time, for <see cref="ReadOptions.Revision"/>.</summary>
+    /// <param name="time">The time, by the leader's clock.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">The history does not reach back so far (<c>compacted</c>).</exception>
+    public virtual async Task<long> GetRevisionAtAsync(DateTimeOffset time, CancellationToken cancellation = default)
+    {
+        var response = await _dispatcher.SendAsync(
+            _requests.Read(
+                "table.list",
+                $"{Path}?at={time.UtcDateTime.ToString("O", System.Globalization.CultureInfo.InvariantCulture)}",
+                new ReadOptions { Consistency = Consistency.Linearizable }
+            ),
+            cancellation
+        );
+        return Requests.Body(response, ClientJson.Default.TablesBody).Revision
+            ?? throw Requests.Malformed("a list of tables");
+    }
+
     /// <summary>Returns the state of each replica of a table without a leader.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="cancellation">Cancels the call.</param>

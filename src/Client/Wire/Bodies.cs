@@ -65,7 +65,7 @@ internal sealed record RangeItem(
 /// <summary>The response to an insert: the key that was made.</summary>
 internal sealed record InsertBody(long Revision, long Version, string Key);
 
-internal sealed record TablesBody(TableDefinition[]? Items);
+internal sealed record TablesBody(TableDefinition[]? Items, long? Revision = null);
 
 internal sealed record LeaseRequest(string Ttl, string? Owner);
 

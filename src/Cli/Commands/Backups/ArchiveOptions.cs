@@ -40,7 +40,7 @@ internal sealed class ArchiveOptions
             _texts.InsertRange(
                 0,
                 [
-                    Text("--to-revision", "revision", "Stops at this revision. Default: the newest one."),
+                    Text("--to-revision", "revision", "Stops at this revision."),
                     Text("--to-time", "time", "Stops at the last revision up to this time: 2027-01-31T17:59:00Z."),
                     Text("--history", "name", "Chooses one of several histories, which 'backup list' shows."),
                 ]

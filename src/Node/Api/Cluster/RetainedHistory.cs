@@ -9,6 +9,11 @@ internal readonly record struct RetainedHistory(long Oldest, long Newest, DateTi
     public static RetainedHistory Of(NodeServices node)
     {
         using var rows = node.Store.Read();
+        return Of(rows);
+    }
+
+    public static RetainedHistory Of(IRowReader rows)
+    {
         using var changes = rows.Changes(new ChangePosition(rows.OldestRevision, 0));
         return new(
             rows.OldestRevision,

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Operations.Retention;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -33,6 +34,9 @@ internal sealed class TableLookup(string table) : Lookup
 /// <summary>Lists all tables, the built-in one first.</summary>
 internal sealed class TableListing : Lookup
 {
+    /// <summary>The time as of which they are listed; null if the revision says that.</summary>
+    public DateTimeOffset? At { get; init; }
+
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckRight(request, Right.Read);
@@ -40,6 +44,26 @@ internal sealed class TableListing : Lookup
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
+        if (At is { } at)
+        {
+            // The feed shows times in milliseconds, and the time of a change must include that change.
+            var end = at.Microsecond == 0 && at.Year < DateTime.MaxValue.Year ? at.AddMicroseconds(999) : at;
+            var begins = RetainedHistory.Of(view).OldestAt;
+            if (!(begins <= end))
+            {
+                var history = begins is { } time ? $"begins at {time.UtcDateTime:O}" : "is empty";
+                return new Result.Rejected(
+                    new Problem(ProblemCode.Compacted, $"that time can't be read: the history {history}", "at")
+                    {
+                        OldestRevision = view.OldestRevision,
+                        Revision = view.Position.Revision,
+                    }
+                );
+            }
+
+            revision = HeldHistory.FloorOf(view, new RetentionPolicy(Age: TimeSpan.Zero, Revisions: null), end);
+        }
+
         var definitions = request.Node.Definitions;
         var tables = definitions
             .All(view, revision)

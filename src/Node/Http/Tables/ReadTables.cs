@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -9,9 +10,11 @@ internal static class ReadTables
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
+        DateTimeOffset? at = null;
         var problem =
             RowsRead.ReadRevision(in call.Query, out var revision)
-            ?? call.Query.RejectUnknown("rev")
+            ?? ReadTime(in call.Query, revision, out at)
+            ?? call.Query.RejectUnknown("rev", "at")
             ?? (
                 // A conditional header, such as If-Match.
                 call.Options.Condition
@@ -21,7 +24,24 @@ internal static class ReadTables
             );
         return problem is not null
             ? call.RejectAsync(problem)
-            : ReadPath.RunAsync(call, new TableListing { Revision = revision });
+            : ReadPath.RunAsync(call, new TableListing { Revision = revision, At = at });
+    }
+
+    private static Problem? ReadTime(in QueryParameters query, long? revision, out DateTimeOffset? at)
+    {
+        at = null;
+        if (query.Take("at") is not { } text)
+        {
+            return null;
+        }
+
+        if (!Measures.TryReadMoment(text, out var time))
+        {
+            return Problem.Malformed("at", $"at takes {Measures.MomentForm}");
+        }
+
+        at = time;
+        return revision is null ? null : Problem.Malformed("at", "at does not go with rev");
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.TablesListed tables)
@@ -33,7 +53,7 @@ internal static class ReadTables
 
         void Write(Utf8JsonWriter json)
         {
-            // The revision at which the tables were read. With "rev" it may be older than the one in the headers.
+            // The revision at which the tables were read. It may be older than the one in the headers.
             json.WriteNumber("revision", tables.At);
             json.WriteStartArray("items");
             foreach (var (table, size) in tables.Items)

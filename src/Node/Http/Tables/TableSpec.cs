@@ -187,7 +187,16 @@ internal static class TableSpec
     public static EndpointSpec List() =>
         new("getTables", "All tables: kv first, then those that were defined.")
         {
-            Parameters = [CommonSpec.Revision, .. RequestHeaders.OfReads],
+            Parameters =
+            [
+                CommonSpec.Revision,
+                Parameter.InQuery(
+                    "at",
+                    Timestamp,
+                    "Read as of this time. The response has the revision of that time, which other reads take as rev."
+                ),
+                .. RequestHeaders.OfReads,
+            ],
             Responses = [new(200, "The tables.", Body.Json(_tables))],
         };
 

@@ -1,0 +1,160 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using RaftCluster.Cli.Up;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// Restores an archive into a temporary folder, and serves it on loopback while a command reads it. A restored node
+/// delivers no events and calls no other site.
+/// </summary>
+internal static class ScratchNode
+{
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>Runs <paramref name="read"/> with a client of that node, and then removes the node.</summary>
+    /// <param name="context">The command.</param>
+    /// <param name="parent">Where the folder is made; null for the system's temporary folder.</param>
+    /// <param name="archive">The arguments of <c>backup restore</c> that name the archive and the target.</param>
+    /// <param name="read">Returns the exit code.</param>
+    internal static async Task<int> RunAsync(
+        CommandContext context,
+        string? parent,
+        string[] archive,
+        Func<RaftClusterClient, Task<int>> read
+    )
+    {
+        var folder = Path.GetFullPath(Path.Combine(parent ?? Path.GetTempPath(), $"raftctl-undo-{Guid.NewGuid():n}"));
+        Directory.CreateDirectory(folder);
+        try
+        {
+            PrivateFolder.RestrictToOwner(folder);
+            var (http, peer) = FreeAddresses();
+            string[] place =
+            [
+                "--node=undo",
+                $"--data={Path.Combine(folder, "data")}",
+                $"--http={http}",
+                $"--peer={peer}",
+            ];
+            var program = NodeProgram.Find();
+            var start = program.Start(["backup", "restore", .. archive, .. place, "--keep-revision"]);
+            start.RedirectStandardOutput = true;
+            var code = await WhileRunningAsync(start, restore => ShowRestoreAsync(context, restore));
+            if (code != 0)
+            {
+                return context.Fail(ExitCodes.Local, "restore", "the archive was not restored, so nothing was written");
+            }
+
+            // Other users of this machine can reach the port.
+            var (token, tokenFile) = (RandomNumberGenerator.GetHexString(64), Path.Combine(folder, "token"));
+            await File.WriteAllTextAsync(tokenFile, token, context.Cancellation);
+            start = program.Start([
+                .. place,
+                $"--admin-token-file={tokenFile}",
+                "--log-level=error",
+                "--exit-with-parent",
+            ]);
+            start.RedirectStandardInput = true;
+
+            // On a node's machine, these variables would make it archive, or join the cluster.
+            foreach (
+                var name in start
+                    .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
+                    .ToList()
+            )
+            {
+                start.Environment.Remove(name);
+            }
+
+            using var client = new RaftClusterClient(
+                new RaftClusterOptions { Endpoints = [new Uri(http)], Token = token }
+            );
+            return await WhileRunningAsync(
+                start,
+                async node =>
+                    await IsReadyAsync(context, node, client, new Uri(http))
+                        ? await read(client)
+                        : context.Fail(ExitCodes.Local, "restore", $"the restored node ended with code {node.ExitCode}")
+            );
+        }
+        catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
+        {
+            return context.Fail(ExitCodes.Local, "node-program", failed.Message);
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+
+    private static async Task<int> WhileRunningAsync(ProcessStartInfo start, Func<Process, Task<int>> work)
+    {
+        using var process = Process.Start(start)!;
+        try
+        {
+            return await work(process);
+        }
+        finally
+        {
+            process.Kill();
+            await process.WaitForExitAsync(CancellationToken.None);
+        }
+    }
+
+    /// <summary>Passes on how new the restored rows are. The other lines are about starting a cluster.</summary>
+    private static async Task<int> ShowRestoreAsync(CommandContext context, Process restore)
+    {
+        while (await restore.StandardOutput.ReadLineAsync(context.Cancellation) is { } line)
+        {
+            if (line.Split(' ')[0] is "reaches" or "leaderless")
+            {
+                await context.Terminal.Error.WriteLineAsync(line);
+            }
+        }
+
+        await restore.WaitForExitAsync(context.Cancellation);
+        return restore.ExitCode;
+    }
+
+    /// <summary>Waits without a time limit, because the node first imports the tables without a leader.</summary>
+    private static async Task<bool> IsReadyAsync(
+        CommandContext context,
+        Process node,
+        RaftClusterClient client,
+        Uri url
+    )
+    {
+        while (!node.HasExited)
+        {
+            try
+            {
+                if ((await client.GetNodeStatusAsync(url, context.Timeout, context.Cancellation)).Role == "leader")
+                {
+                    return true;
+                }
+            }
+            catch (RaftClusterException)
+            {
+                // It does not listen yet.
+            }
+
+            await Task.Delay(_pollInterval, context.Cancellation);
+        }
+
+        return false;
+    }
+
+    private static (string Http, string Peer) FreeAddresses()
+    {
+        using var http = new TcpListener(IPAddress.Loopback, 0);
+        using var peer = new TcpListener(IPAddress.Loopback, 0);
+        http.Start();
+        peer.Start();
+        return ($"http://{http.LocalEndpoint}", $"{peer.LocalEndpoint}");
+    }
+}

@@ -1,0 +1,121 @@
+using System.Text.Json;
+using RaftCluster.Cli;
+using RaftCluster.Client;
+using RaftCluster.Tests.Cli;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.EndToEnd;
+
+/// <summary><c>raftctl undo</c> on a node that archives into a folder.</summary>
+[Long]
+public sealed class UndoTests : ClusterTests, IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+
+    private protected override int Count => 1;
+
+    private protected override string[] Options => ["--backup-folder", _folder.Sub("backups"), "--archive-every", "1s"];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task Prefix_comes_back_and_newer_writes_stay()
+    {
+        using var client = await ConnectAsync();
+        foreach (var key in (string[])["p/changed", "p/gone", "p/é", "other"])
+        {
+            await client.PutAsync(key, "old"u8.ToArray(), cancellation: Token);
+        }
+
+        await client.PutAsync("p/leased", "old"u8.ToArray(), new() { TimeToLive = TimeSpan.FromHours(1) }, Token);
+        var before = await NowAsync(client);
+        await client.DeletePrefixAsync("p/", cancellation: Token);
+        await client.DeleteAsync("other", cancellation: Token);
+        await client.PutAsync("p/changed", "new"u8.ToArray(), cancellation: Token);
+        await client.PutAsync("p/new", "new"u8.ToArray(), cancellation: Token);
+
+        string[] undo = ["--prefix", "p/", "--to-time", before];
+        var shown = await UndoAsync(undo);
+        Assert.Equal(
+            [2, 1, 1, 1, 0],
+            ((string[])["missing", "changed", "newer", "leased", "written"]).Select(name =>
+                shown.GetProperty(name).GetInt32()
+            )
+        );
+        Assert.Equal("p/changed=new p/new=new", await RowsAsync(client.ListAsync(new(), cancellation: Token)));
+
+        await UndoAsync([.. undo, "--yes"]);
+        Assert.Equal(
+            "p/changed=new p/gone=old p/new=new p/é=old",
+            await RowsAsync(client.ListAsync(new(), cancellation: Token))
+        );
+        Assert.Equal(1, (await UndoAsync([.. undo, "--yes", "--overwrite"])).GetProperty("written").GetInt32());
+        Assert.Equal("old", (await client.GetAsync("p/changed", cancellation: Token)).Row!.Text);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Dropped_table_comes_back_with_its_columns(bool fromArchive)
+    {
+        using var client = await ConnectAsync();
+        var definition = new TableDefinition { Columns = [new("n", ColumnType.Number)], Key = KeySource.Revision };
+        await client.Tables.DefineAsync("orders", definition, cancellation: Token);
+        await client.Table("orders").InsertAsync("""{"n":1}"""u8.ToArray(), cancellation: Token);
+        var rows = await RowsAsync(client.Table("orders").ListAsync(new(), cancellation: Token));
+        string[] undo = ["--table", "orders", "--to-time", await NowAsync(client), "--yes"];
+        await client.Tables.DropAsync("orders", cancellation: Token);
+        if (fromArchive)
+        {
+            await client.PutAsync("later", "1"u8.ToArray(), cancellation: Token);
+            await client.CompactAsync((await ArchivedStatusAsync(client)).Revision, Token);
+            var prompt = new Prompt { Endpoints = Cluster.Endpoints };
+            Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(["undo", .. undo]));
+            Assert.Contains("--archive", prompt.Error, StringComparison.Ordinal);
+            undo = [.. undo, "--archive", _folder.Sub("backups"), "--scratch", _folder.Sub("scratch")];
+        }
+
+        Assert.True((await UndoAsync(undo)).GetProperty("wasDropped").GetBoolean());
+        Assert.Equal(rows, await RowsAsync(client.Table("orders").ListAsync(new(), cancellation: Token)));
+        Assert.Equal("n", (await client.Tables.GetAsync("orders", cancellation: Token))!.Columns!.Value.Single().Name);
+        Assert.True(!fromArchive || Directory.GetFileSystemEntries(_folder.Sub("scratch")).Length == 0);
+    }
+
+    private static async Task<string> RowsAsync(IAsyncEnumerable<Row> rows) =>
+        string.Join(' ', await rows.Select(row => $"{row.Key}={row.Text}").ToListAsync(Token));
+
+    /// <summary>The time of the last write, by the node's clock. The next write is in a later millisecond.</summary>
+    private static async Task<string> NowAsync(RaftClusterClient client)
+    {
+        var revision = (await ArchivedStatusAsync(client)).Revision;
+        var last = await client.Follow(new FeedQuery { From = revision }).FirstAsync(Token);
+        await Eventually.HoldsAsync("time passes", () => DateTimeOffset.UtcNow > last.At.AddMilliseconds(50));
+        return $"{last.At:O}";
+    }
+
+    private static async Task<ClusterStatus> ArchivedStatusAsync(RaftClusterClient client)
+    {
+        ClusterStatus status = null!;
+        await Eventually.HoldsAsync(
+            "the archive has all revisions",
+            async () => (status = await client.GetStatusAsync(Token)).Backup?.ArchivedRevision == status.Revision
+        );
+        return status;
+    }
+
+    private async Task<RaftClusterClient> ConnectAsync()
+    {
+        await Cluster.LeaderAsync();
+        var client = new RaftClusterClient(new Uri(Cluster.Endpoints));
+        await ArchivedStatusAsync(client);
+        return client;
+    }
+
+    private async Task<JsonElement> UndoAsync(string[] words)
+    {
+        var prompt = new Prompt { Endpoints = Cluster.Endpoints };
+        Assert.True(await prompt.RunAsync(["undo", "--json", .. words]) == ExitCodes.Ok, prompt.Error);
+        return JsonElement.Parse(prompt.Out);
+    }
+}
