@@ -111,9 +111,16 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
     }
 
     private static string[] ExitCodesOf(string path) =>
-        path == "doctor"
-            ? ["0  nothing is to be done", "1  warnings", "2  something critical, or a wrong command line"]
-            :
+        path switch
+        {
+            "doctor" => ["0  nothing is to be done", "1  warnings", "2  something critical, or a wrong command line"],
+            "backup list" or "backup verify" or "backup restore" =>
+            [
+                "0  done, or sound                      5  the disk or the bucket fails",
+                "2  wrong command line, key or target   6  the disk is full",
+                "3  a folder or file can't be used      7  a backup is damaged",
+            ],
+            _ =>
             [
                 "0  done                                4  no node reached, or no leader",
                 "1  no such row, table, lease or lock   5  outcome unknown",
@@ -121,5 +128,6 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
                 "3  precondition failed                 7  trouble on this machine",
                 "                                       9  applied, but not on every disk yet",
                 "'raftctl exit-codes' lists all of them.",
-            ];
+            ],
+        };
 }

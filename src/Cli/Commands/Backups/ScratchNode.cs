@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using RaftCluster.Cli.Up;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
