@@ -222,14 +222,31 @@ public partial class TableCatalog
     /// <param name="name">The table's name.</param>
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public virtual async Task<TableDefinition?> GetAsync(
+    public virtual Task<TableDefinition?> GetAsync(
         string name,
         ReadOptions? options = null,
         CancellationToken cancellation = default
+    ) => ReadAsync(name, query: "", options, cancellation);
+
+    /// <summary>Returns a table's definition as of a revision, or null if the table did not exist then.</summary>
+    /// <param name="name">The table's name.</param>
+    /// <param name="revision">A revision that the history still has.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<TableDefinition?> GetAtAsync(
+        string name,
+        long revision,
+        CancellationToken cancellation = default
+    ) => ReadAsync(name, FormattableString.Invariant($"?rev={revision}"), options: null, cancellation);
+
+    private async Task<TableDefinition?> ReadAsync(
+        string name,
+        string query,
+        ReadOptions? options,
+        CancellationToken cancellation
     )
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", options ?? ReadOptions.Default),
+            _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}{query}", options ?? ReadOptions.Default),
             cancellation
         );
         if (response.Status is HttpStatusCode.NotFound)

@@ -30,7 +30,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
     internal async Task<int> RunAsync(RaftClusterClient source, long? revision)
     {
         var then = new ReadOptions { Revision = revision };
-        if (await source.Tables.GetAsync(Table, then, context.Cancellation) is not { } definition)
+        var definition = revision is { } at
+            ? await source.Tables.GetAtAsync(Table, at, context.Cancellation)
+            : await source.Tables.GetAsync(Table, cancellation: context.Cancellation);
+        if (definition is null)
         {
             return context.Fail(
                 ExitCodes.NotFound,
