@@ -102,12 +102,12 @@ public sealed record ConsensusOptions
     public int MaximumBatchBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// The maximum number of entries in flight. Proposals that arrive meanwhile are batched into the next entry.
+    /// The maximum number of entries in flight to a near majority. Proposals that arrive meanwhile share the next one.
     /// </summary>
     public int MaximumBatchesInFlight { get; init; } = 1;
 
     /// <summary>
-    /// The maximum bytes of entries in one request to a follower; each request has its own time limit.
+    /// The maximum bytes of entries in one request to a follower.
     /// </summary>
     public int MaximumChunkBytes { get; init; } = 1 << 20;
 

@@ -49,7 +49,7 @@ internal interface IReplicaLink
     /// <param name="channel">The connection to use.</param>
     /// <param name="frame">The complete frame.</param>
     /// <param name="read">Parses the response's body. It must not keep a reference to the bytes.</param>
-    /// <param name="limit">How long the response may take.</param>
+    /// <param name="limit">How long the other node may be silent.</param>
     /// <param name="token">Cancels the call.</param>
     /// <exception cref="Transport.PeerUnavailableException">
     /// No response came. The request may have been carried out.

@@ -32,4 +32,7 @@ internal enum PeerChannel : byte
 
     /// <summary>Comparisons of complete replicas, which have no time bound.</summary>
     CopyComparisons = 9,
+
+    /// <summary>Heartbeats that pass large entries.</summary>
+    Heartbeats = 10,
 }

@@ -3,14 +3,23 @@ namespace RaftCluster.Node.Consensus;
 /// <summary>
 /// Shares one confirmation round among all callers that wait when it starts. A round gets the read index for
 /// linearizable reads, or null if no leader confirms one. A caller that arrives during a round waits for the next one,
-/// because the running round's responses may be older than its call.
+/// because the running round's responses may be older than its call. On a long link the next round does not wait for
+/// the end of the running one (<see cref="Pacing"/>).
 /// </summary>
-/// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
-internal sealed class SharedRound(Func<Task<long?>> round)
+internal sealed class SharedRound
 {
+    private readonly Func<Task<long?>> _round;
     private readonly Lock _gate = new();
+    private readonly Pacer _pacer;
     private TaskCompletionSource<long?>? _next;
-    private bool _running;
+
+    /// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
+    /// <param name="roundTrip">Returns how long a round takes.</param>
+    public SharedRound(Func<Task<long?>> round, Func<TimeSpan> roundTrip)
+    {
+        _round = round;
+        _pacer = new Pacer(roundTrip, () => RunForWaiters(hasRoundEnded: false));
+    }
 
     /// <summary>Waits for the result of a round that begins after this call.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
@@ -19,42 +28,41 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         Task<long?>? result = null;
         lock (_gate)
         {
-            if (_running)
+            if (_next is not null || !_pacer.TryStart())
             {
                 _next ??= new TaskCompletionSource<long?>(TaskCreationOptions.RunContinuationsAsynchronously);
                 result = _next.Task;
             }
-
-            _running = true;
         }
 
         result ??= RunAloneAsync();
         return cancellation.CanBeCanceled ? result.WaitAsync(cancellation) : result;
     }
 
-    /// <summary>
-    /// A caller that finds no round running is alone in its round, so it continues without a thread switch.
-    /// </summary>
+    /// <summary>A caller that need not wait is alone in its round, so it continues without a thread switch.</summary>
     private async Task<long?> RunAloneAsync()
     {
         try
         {
-            return await round().ConfigureAwait(false);
+            return await _round().ConfigureAwait(false);
         }
         finally
         {
             // Run the rounds of the callers that arrived meanwhile, without delaying this one.
-            BackgroundTasks.Forget("read index", OnFailure.EndNode, RunAsync());
+            RunForWaiters(hasRoundEnded: true);
         }
     }
 
-    private async Task RunAsync()
+    private void RunForWaiters(bool hasRoundEnded) =>
+        BackgroundTasks.Forget("read index", OnFailure.EndNode, RunAsync(hasRoundEnded));
+
+    private async Task RunAsync(bool hasRoundEnded)
     {
-        while (TakeWaiters() is { } waiting)
+        for (; TakeWaiters(hasRoundEnded) is { } waiting; hasRoundEnded = true)
         {
             try
             {
-                waiting.SetResult(await round().ConfigureAwait(false));
+                waiting.SetResult(await _round().ConfigureAwait(false));
             }
             catch (Exception broken)
             {
@@ -63,18 +71,17 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         }
     }
 
-    /// <summary>
-    /// Takes the result that the callers of the next round wait for. If none waits, it returns null, and records that
-    /// no round is running.
-    /// </summary>
-    private TaskCompletionSource<long?>? TakeWaiters()
+    /// <summary>Takes the result that the callers of the next round wait for; null if none is to start.</summary>
+    private TaskCompletionSource<long?>? TakeWaiters(bool hasRoundEnded)
     {
         lock (_gate)
         {
-            var taken = _next;
-            _next = null;
-            _running = taken is not null;
-            return taken;
+            if (hasRoundEnded)
+            {
+                _pacer.End();
+            }
+
+            return _next is not null && _pacer.TryStart() ? Interlocked.Exchange(ref _next, null) : null;
         }
     }
 }

@@ -111,6 +111,7 @@ public static class Mutant
         IgnoreFence,
         ForgetKeys,
         CountSnapshot,
+        .. ReplicationMutants.All,
         StaleContext,
         SkipChange,
         ShareRequestId,

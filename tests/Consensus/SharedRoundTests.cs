@@ -15,7 +15,7 @@ public sealed class SharedRoundTests
         {
             begun++;
             return rounds.Peek().Task;
-        });
+        }, () => TimeSpan.Zero);
 
         var first = shared.JoinAsync(Cancellation);
         var later = Enumerable.Range(0, 5).Select(_ => shared.JoinAsync(Cancellation)).ToArray();
@@ -29,10 +29,27 @@ public sealed class SharedRoundTests
     }
 
     [Fact]
+    public async Task On_a_long_link_no_caller_waits_for_the_end_of_an_earlier_round()
+    {
+        var earlier = new TaskCompletionSource<long?>();
+        var begun = 0;
+        var shared = new SharedRound(
+            () => Interlocked.Increment(ref begun) <= 4 ? earlier.Task : Task.FromResult<long?>(20),
+            () => TimeSpan.FromMilliseconds(150)
+        );
+
+        var callers = Enumerable.Range(0, 100).Select(_ => shared.JoinAsync(Cancellation)).ToArray();
+
+        Assert.All(await Task.WhenAll(callers[4..]), index => Assert.Equal(20, index));
+        earlier.SetResult(10);
+        Assert.All(await Task.WhenAll(callers[..4]), index => Assert.Equal(10, index));
+    }
+
+    [Fact]
     public async Task Round_begins_again_after_a_rest_and_passes_on_that_there_was_no_proof()
     {
         var answers = new Queue<long?>([null, 7]);
-        var shared = new SharedRound(() => Task.FromResult(answers.Dequeue()));
+        var shared = new SharedRound(() => Task.FromResult(answers.Dequeue()), () => TimeSpan.Zero);
         Assert.Null(await shared.JoinAsync(Cancellation));
         Assert.Equal(7, await shared.JoinAsync(Cancellation));
     }

@@ -84,6 +84,7 @@ public sealed class BackgroundTasksTests
         var members = TestNode.Members(1);
         var proposer = new Proposer(
             cluster.Raft,
+            cluster.Core.Replicator,
             log: null!,
             leaderTerm: () => throw new InsufficientMemoryException(),
             isApplied: () => whileJudging ? throw new InsufficientMemoryException() : true,

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>
-/// The batches of transactions that a follower is forwarding to one leader. At most one frame is in flight; batches
-/// that arrive meanwhile share the next one.
+/// The batches of transactions that a follower is forwarding to one leader. Batches that arrive while a frame is in
+/// flight share the next one, which <see cref="Pacing"/> lets overlap with it on a long link.
 /// </summary>
 /// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
@@ -18,7 +18,8 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
     private readonly Lock _gate = new();
     private readonly Queue<PendingBatch> _waiting = new();
     private long _waitingBytes;
-    private bool _inFlight;
+    private long _bytesInFlight;
+    private Pacer? _pacer;
     private bool _closed;
 
     public IPeerLink Link => link;
@@ -94,13 +95,14 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
     }
 
     /// <summary>
-    /// Takes the batches for the next frame, and skips the cancelled ones. Null if a frame is in flight, or none waits.
+    /// Takes the batches for the next frame, and skips the cancelled ones. Null if no frame is to be sent now.
     /// </summary>
     private List<PendingBatch>? TakeFrame()
     {
         lock (_gate)
         {
-            if (_inFlight || _waiting.Count == 0)
+            _pacer ??= new Pacer(() => link.PacingOf(PeerChannel.Proposals), Send);
+            if (_waiting.Count == 0 || _bytesInFlight >= MaxFrameBytes || !_pacer.TryStart())
             {
                 return null;
             }
@@ -118,8 +120,14 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
                 }
             }
 
-            _inFlight = taken.Count > 0;
-            return _inFlight ? taken : null;
+            if (taken.Count == 0)
+            {
+                _pacer.End();
+                return null;
+            }
+
+            _bytesInFlight += bytes;
+            return taken;
         }
     }
 
@@ -149,7 +157,8 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
         {
             lock (_gate)
             {
-                _inFlight = false;
+                _pacer!.End();
+                _bytesInFlight -= batches.Sum(static pending => pending.Bytes);
             }
         }
 

@@ -1,11 +1,8 @@
-using System.Buffers;
-using System.Buffers.Binary;
 using System.Collections.Concurrent;
-using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Consensus.Configurations;
-using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Hosting;
@@ -82,9 +79,8 @@ internal sealed partial class PeerServer(
     // Performs the handshake (the caller's hello, this node's welcome), and then responds to one frame after another.
     private async Task ServeFramesAsync(ConnectionContext connection)
     {
-        var input = connection.Transport.Input;
-        var output = connection.Transport.Output;
-        if (await ReadHelloOrRejectAsync(connection, input, output).ConfigureAwait(false) is not { } hello)
+        await using var served = new ServedConnection(connection);
+        if (await ReadHelloOrRejectAsync(connection, served).ConfigureAwait(false) is not { } hello)
         {
             return;
         }
@@ -93,9 +89,25 @@ internal sealed partial class PeerServer(
         try
         {
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
-            await output.WriteAsync(Frame.Welcome(ExchangeTestimonies(hello, protocol))).ConfigureAwait(false);
-            while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
+            await served.RespondAsync(new(Frame.Welcome(ExchangeTestimonies(hello, protocol)))).ConfigureAwait(false);
+            served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
+            served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
+            while (await served.ReadAsync().ConfigureAwait(false) is { } frame)
             {
+                if (frame.Kind == FrameKind.Append && hello.Channel is (PeerChannel.Entries or PeerChannel.Heartbeats))
+                {
+                    var (append, entries, frames) = served.JoinAppends(frame.Body);
+                    ThrowIfNoLongerServed(connection, hello);
+                    var reply = await AppendAsync(hello.From, protocol, append, entries, connection.ConnectionClosed)
+                        .ConfigureAwait(false);
+                    for (; frames > 0; frames--)
+                    {
+                        await served.RespondAsync(new(reply)).ConfigureAwait(false);
+                    }
+
+                    continue;
+                }
+
                 ThrowIfNoLongerServed(connection, hello);
 
                 // A node that installs a snapshot never applies the history's first write, so it takes that write's
@@ -105,17 +117,13 @@ internal sealed partial class PeerServer(
                     identity.AdoptLineage?.Invoke(hello.Lineage);
                 }
 
-                var response = await RespondAsync(
-                        hello.From,
-                        hello.Channel,
-                        protocol,
-                        frame,
-                        connection.ConnectionClosed
-                    )
+                // Read indexes and proposals wait for a majority, so they are served together. Any other request may
+                // depend on the one before it.
+                var response = RespondAsync(hello.From, hello.Channel, frame, connection.ConnectionClosed);
+                var overlaps = hello.Channel is PeerChannel.Questions or PeerChannel.Proposals;
+                await served
+                    .RespondAsync(overlaps ? response : new(await response.ConfigureAwait(false)))
                     .ConfigureAwait(false);
-                PeerTraffic.Received.Add(Frame.HeadLength + frame.Body.Length);
-                PeerTraffic.Sent.Add(response.Length);
-                await output.WriteAsync(response).ConfigureAwait(false);
             }
         }
         finally
@@ -128,11 +136,10 @@ internal sealed partial class PeerServer(
     /// <returns>The hello; null if the caller was rejected, or has closed the connection.</returns>
     private async ValueTask<Frame.HelloBody?> ReadHelloOrRejectAsync(
         ConnectionContext connection,
-        PipeReader input,
-        PipeWriter output
+        ServedConnection served
     )
     {
-        if (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is not { } first)
+        if (await served.ReadAsync().ConfigureAwait(false) is not { } first)
         {
             return null;
         }
@@ -145,7 +152,7 @@ internal sealed partial class PeerServer(
                 Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
             }
 
-            await output.WriteAsync(Frame.Text(FrameKind.Refusal, rejection)).ConfigureAwait(false);
+            await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, rejection))).ConfigureAwait(false);
             return null;
         }
 
@@ -155,7 +162,7 @@ internal sealed partial class PeerServer(
         {
             var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
             Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
-            await output.WriteAsync(Frame.Removed(removed.By.Index, message)).ConfigureAwait(false);
+            await served.RespondAsync(new(Frame.Removed(removed.By.Index, message))).ConfigureAwait(false);
             return null;
         }
 
@@ -299,36 +306,45 @@ internal sealed partial class PeerServer(
         };
     }
 
+    private IPeerHandler Handler => _handler ?? throw new ConnectionAbortedException("this node is stopping");
+
+    private async ValueTask<byte[]> AppendAsync(
+        string leader,
+        ushort protocol,
+        AppendRequest append,
+        LogEntry[] entries,
+        CancellationToken token
+    )
+    {
+        // An older leader would ignore this node's report that it is still recovering from a lost disk.
+        var leaderSupportsRecovery = protocol >= Frame.FirstWithRecovery;
+        var reply = await Handler
+            .AppendAsync(leader, append, entries, leaderSupportsRecovery, token)
+            .ConfigureAwait(false);
+
+        // The leader needs this node's free space, to reject writes that would not fit on a majority.
+        var diskSpace = options.DiskSpace?.Invoke();
+        return Frame.AppendReply(
+            reply with
+            {
+                // Free is -1 if this node does not monitor its disk.
+                Free = diskSpace?.Free ?? -1,
+                IsLow = diskSpace?.IsLow ?? false,
+                Clock = clocks.WallClockMs,
+            }
+        );
+    }
+
     private async ValueTask<byte[]> RespondAsync(
         string caller,
         PeerChannel channel,
-        ushort protocol,
         ReceivedFrame frame,
         CancellationToken token
     )
     {
-        var handler = _handler ?? throw new ConnectionAbortedException("this node is stopping");
+        var handler = Handler;
         switch (channel, frame.Kind)
         {
-            case (PeerChannel.Entries, FrameKind.Append):
-                var (append, entries) = Frame.ReadAppend(frame.Body);
-                // An older leader would ignore this node's report that it is still recovering from a lost disk.
-                var leaderSupportsRecovery = protocol >= Frame.FirstWithRecovery;
-                var reply = await handler
-                    .AppendAsync(caller, append, entries, leaderSupportsRecovery, token)
-                    .ConfigureAwait(false);
-                // The leader needs this node's free space, to reject writes that would not fit on a majority.
-                var diskSpace = options.DiskSpace?.Invoke();
-                return Frame.AppendReply(
-                    reply with
-                    {
-                        // Free is -1 if this node does not monitor its disk.
-                        Free = diskSpace?.Free ?? -1,
-                        IsLow = diskSpace?.IsLow ?? false,
-                        Clock = clocks.WallClockMs,
-                    }
-                );
-
             case (PeerChannel.Votes, FrameKind.Vote):
                 return Frame.VoteReply(
                     await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false)
@@ -372,57 +388,6 @@ internal sealed partial class PeerServer(
         }
     }
 
-    /// <summary>Reads the next frame into a new buffer; null at the end of the connection.</summary>
-    /// <exception cref="InvalidDataException">The data is not a frame, or the frame is incomplete.</exception>
-    internal static async ValueTask<ReceivedFrame?> ReadAsync(PipeReader input, CancellationToken token)
-    {
-        while (true)
-        {
-            var read = await input.ReadAsync(token).ConfigureAwait(false);
-            var buffer = read.Buffer;
-            if (TryRead(ref buffer, out var frame))
-            {
-                input.AdvanceTo(buffer.Start);
-                return frame;
-            }
-
-            input.AdvanceTo(buffer.Start, buffer.End);
-            if (read.IsCompleted)
-            {
-                return buffer.IsEmpty ? null : throw new InvalidDataException("the connection ended within a frame");
-            }
-        }
-    }
-
-    private static bool TryRead(ref ReadOnlySequence<byte> buffer, out ReceivedFrame frame)
-    {
-        frame = default;
-        if (buffer.Length < Frame.HeadLength)
-        {
-            return false;
-        }
-
-        // The head is a 4-byte length and a 1-byte kind. The length includes the kind, so the body has one byte less.
-        Span<byte> head = stackalloc byte[Frame.HeadLength];
-        buffer.Slice(0, Frame.HeadLength).CopyTo(head);
-        var length = BinaryPrimitives.ReadInt32LittleEndian(head) - 1;
-        if (length is < 0 or > Frame.MaximumLength)
-        {
-            throw new InvalidDataException($"a frame of {length} bytes, of at most {Frame.MaximumLength}");
-        }
-
-        if (buffer.Length < Frame.HeadLength + length)
-        {
-            return false;
-        }
-
-        var body = GC.AllocateUninitializedArray<byte>(length);
-        buffer.Slice(Frame.HeadLength, length).CopyTo(body);
-        frame = new ReceivedFrame((FrameKind)head[4], body);
-        buffer = buffer.Slice(Frame.HeadLength + length);
-        return true;
-    }
-
     private static partial class Log
     {
         [LoggerMessage(1103, LogLevel.Warning, "rejected a node's connection from {Address}: {Reason}")]
@@ -432,6 +397,3 @@ internal sealed partial class PeerServer(
         public static partial void Lost(ILogger logger, string? address, string reason);
     }
 }
-
-/// <summary>A received frame whose body is not parsed yet.</summary>
-internal readonly record struct ReceivedFrame(FrameKind Kind, ReadOnlyMemory<byte> Body);

@@ -27,6 +27,8 @@ internal sealed class PeerService(
         CancellationToken token
     ) => core.AppendAsync(leader, request, entries, leaderSupportsRecovery, token);
 
+    void IPeerHandler.ReceivingAppend(string leader, long term) => core.OnReceivingAppend(leader, term);
+
     void IPeerHandler.Disconnected(string other) => core.Detector.OnDisconnected(other);
 
     ValueTask<VoteReply> IPeerHandler.VoteAsync(string candidate, VoteRequest vote, CancellationToken token) =>

@@ -45,6 +45,19 @@ internal sealed partial class RaftCore
         }
     }
 
+    /// <summary>
+    /// Counts the arriving bytes of a long request as contact with the current leader, so that it causes no election.
+    /// They confirm nothing to the leader.
+    /// </summary>
+    public void OnReceivingAppend(string leader, long term)
+    {
+        if (term == _storage.Votes.Term)
+        {
+            Contact.BeginRequest();
+            Contact.EndRequest(leader);
+        }
+    }
+
     private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
         string leader,
         AppendRequest request,

@@ -24,8 +24,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
 
-    // Replicates the log to learners, because the library can't. A feed is the task for one of them.
-    private readonly LearnerFeeds _feeds;
+    private readonly RemovalNotices _notices;
 
     // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
@@ -89,8 +88,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
         );
 
         // Reads and writes.
-        var probe = Probe = new QuorumProbe(self, raft, log, configurations, peers, time);
-        LeaderIndex = new LeaderReadIndex(raft, progress, log, probe);
+        var states = StateComparison = new StateComparison(() => storage.Applied, options.Measures, stop);
+        var replicator = Replicator = new Replicator(
+            raft,
+            persistent,
+            (term, ended) =>
+                new Leadership(term, () => votes.Term, () => states.Current, log, progress, quorum, peers, options, ended)
+        );
+        LeaderIndex = new LeaderReadIndex(raft, replicator, progress);
         var followerIndex = new FollowerReadIndex(peers, knownLeader.Watch.Replacement);
         ReadIndex = new ClusterReadIndex(options, knownLeader, LeaderIndex, followerIndex, time);
         Versions = new StateVersionGate(
@@ -107,6 +112,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var matches = new VoterMatches(peers, () => votes.Term);
         Proposer = new Proposer(
             raft,
+            replicator,
             log,
             leaderTerm: () => persistent.LeaderTerm,
             isApplied: () => storage.Applied.Index >= progress.Committed,
@@ -115,7 +121,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
             options,
             time
         );
-        var states = StateComparison = new StateComparison(() => storage.Applied, options.Measures, stop);
 
         // Elections.
         Contact = new LeaderContact(time);
@@ -178,6 +183,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Membership = new MembershipChanges(
             self,
             raft,
+            replicator,
             persistent,
             log,
             progress,
@@ -191,11 +197,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
             time,
             logger
         );
-        _feeds = new LearnerFeeds(raft, persistent, log, progress, configurations, peers, options, time);
+        _notices = new RemovalNotices(replicator, log, configurations, peers, time);
         _membershipManager = new MembershipManager(
             Membership,
             membershipRules,
-            _feeds,
+            _notices,
             new AutomaticHandOver(
                 options,
                 membershipRules,
@@ -218,8 +224,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
         peers.Factory = member =>
         {
             var link = member.Id == self ? null : linkTo(member);
-            return new PeerMember(member, link, () => votes.Term, () => states.Current, options, time)
+            return new PeerMember(member, link, time)
             {
+                OnRound = replicator.OnRound,
                 OnVoteGranted = quorum.RecordVote,
                 Candidate = Elector,
                 RoundTrips = link is null ? null : new RoundTripWatch(member.Id, options, time, logger),
@@ -254,8 +261,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Refills this node from the others after it has lost its data.</summary>
     public Rebuild Rebuild { get; }
 
-    /// <summary>Confirms the leadership for a read, by a heartbeat to the nearest majority.</summary>
-    public QuorumProbe Probe { get; }
+    /// <summary>Replicates the log while this node leads.</summary>
+    public Replicator Replicator { get; }
 
     public LeaderReadIndex LeaderIndex { get; }
 
@@ -362,7 +369,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             peer.Close();
         }
 
-        await _feeds.DisposeAsync().ConfigureAwait(false);
+        _notices.Dispose();
     }
 
     // The proposer is paused while this node hands over its leadership.
@@ -390,12 +397,12 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // as intact.
         Persistent.BeforeVote = Rebuild.MarkEstablished;
         Raft.AdoptNewestConfiguration = ConfigurationWatch.AdoptNewestAsync;
-        Raft.OnMembersLeft = _feeds.OnMembersLeft;
+        Raft.OnMembersLeft = _notices.OnMembersLeft;
         Progress.OnCommit(() =>
         {
             Committed?.Invoke();
             KnownLeader.Watch.Refresh();
-            _feeds.Wake();
+            Replicator.Current?.Send();
             ConfigurationWatch.CheckForRemoval(Progress.Committed);
         });
         Raft.LeaderChanged += (_, leader) =>
@@ -410,7 +417,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
             // Wake everything that waits on the former leadership, or depends on who leads.
             matches.CheckTerm();
             KnownLeader.Watch.Refresh();
-            _feeds.StartFeeds();
             Elector.Evaluate();
         };
     }

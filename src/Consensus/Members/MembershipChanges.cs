@@ -15,6 +15,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// </summary>
 /// <param name="self">This node's name.</param>
 /// <param name="raft">The Raft library's node.</param>
+/// <param name="replicator">Replicates the log while this node leads.</param>
 /// <param name="persistent">Knows the term this node leads in.</param>
 /// <param name="log">The log.</param>
 /// <param name="progress">How far it is committed.</param>
@@ -30,6 +31,7 @@ namespace RaftCluster.Node.Consensus.Members;
 internal sealed partial class MembershipChanges(
     string self,
     RaftNode raft,
+    Replicator replicator,
     PersistentLog persistent,
     IRaftLog log,
     CommitProgress progress,
@@ -279,14 +281,21 @@ internal sealed partial class MembershipChanges(
     {
         // A node that is to leave must not receive this entry. If the entry then failed, that node would have the
         // longest log, and deny its vote to the others without being able to lead itself. So switch the library to the
-        // new members, and wait for a round of replication to them, before the entry is appended.
+        // new members, and wait for a round of heartbeats to them, before the entry is appended.
         var entry = new ProposedEntry(term, ConfigurationCodec.Encode(next), LogEntryKind.Configuration);
         Task replication;
         try
         {
+            // A leader that is cut off would leave an entry behind whose outcome nobody knows.
+            var confirming = replicator.Current?.ConfirmAsync(progress.Committed);
+            if (confirming is null || !await confirming.WaitAsync(cancellation).ConfigureAwait(false))
+            {
+                throw new NotLeaderException();
+            }
+
             await adopt(next).ConfigureAwait(false);
             await raft.ForceReplicationAsync(cancellation).ConfigureAwait(false);
-            replication = raft.ReplicateAsync(entry, CancellationToken.None).AsTask();
+            replication = replicator.ReplicateAsync(entry).AsTask();
             // Without an index the entry was not appended. Awaiting the task throws the reason.
             if (entry.Index == 0)
             {

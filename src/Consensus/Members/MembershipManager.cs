@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Members;
 internal sealed partial class MembershipManager(
     MembershipChanges changes,
     MembershipRules rules,
-    LearnerFeeds feeds,
+    RemovalNotices notices,
     AutomaticHandOver handOver,
     Func<bool> leads,
     ConsensusOptions options,
@@ -59,10 +59,9 @@ internal sealed partial class MembershipManager(
                 await SharedTimer.DelayAsync(pause, time, _stopping.Token).ConfigureAwait(false);
 
                 // The connection to a removed member stays open for a while, so that it learns of its removal.
-                feeds.CloseFinishedLinks();
+                notices.Refresh();
                 if (leads())
                 {
-                    feeds.StartFeeds();
                     await InitializeVersionAsync().ConfigureAwait(false);
                     await PromoteAsync().ConfigureAwait(false);
                     await handOver.CheckAsync(changes.View, _stopping.Token).ConfigureAwait(false);

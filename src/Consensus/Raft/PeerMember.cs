@@ -14,32 +14,19 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 /// <param name="member">Its name and addresses.</param>
 /// <param name="link">The connections to it; null for this node itself.</param>
-/// <param name="currentTerm">Returns this node's term.</param>
-/// <param name="state">Returns this node's state hash, which the member compares with its own.</param>
-/// <param name="options">The settings.</param>
 /// <param name="time">The clock.</param>
-/// <remarks>
-/// This part implements the library's interface. A round is one pass of the library's replication to all voters.
-/// PeerMember.Replication.cs sends the entries of a round, and PeerMember.Appends.cs each single request.
-/// </remarks>
-internal sealed partial class PeerMember(
-    Member member,
-    IPeerLink? link,
-    Func<long> currentTerm,
-    Func<StateAt> state,
-    ConsensusOptions options,
-    TimeProvider time
-) : IRaftClusterMember, IDisposable
+internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider time) : IRaftClusterMember, IDisposable
 {
     private readonly bool _remote = link is not null;
-    private readonly MatchProgress _match = new();
 
-    // A connection carries one request at a time, so vote requests wait for each other.
+    // Vote requests wait for each other, so that one which is no longer needed by then is not sent.
     private readonly AsyncLock _voting = new();
 
-    // The library's position in replicating to this member. Its NextIndex is where the next round starts.
+    // The library keeps this, and nothing depends on it.
     private IRaftClusterMember.ReplicationState _libraryProgress;
     private RaftNode? _node;
+    private volatile AppendStream? _stream;
+    private volatile bool _isClosed;
 
     // The timestamp of the last contact; 0 for never.
     private long _contactAt;
@@ -65,6 +52,9 @@ internal sealed partial class PeerMember(
     /// <summary>Called with the term and this member's name when it votes for this node, before that counts.</summary>
     public Action<long, string>? OnVoteGranted { get; init; }
 
+    /// <summary>Called in each of the library's rounds. Returns whether the member responds.</summary>
+    public Func<PeerMember, bool>? OnRound { get; init; }
+
     /// <summary>Raised when this member's match index rises.</summary>
     public event Action? Matched;
 
@@ -89,7 +79,29 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>The last index that it is known to have on disk, in a leader's term; 0 if that is unknown.</summary>
-    public long MatchIndex(long term) => _match.IndexInTerm(term);
+    public long MatchIndex(long term) => StreamIn(term)?.Match ?? 0;
+
+    /// <summary>The stream of the newest leadership that has replicated to it.</summary>
+    public AppendStream? Stream
+    {
+        get => _stream;
+        set => _stream = value;
+    }
+
+    /// <summary>Its stream in a leader's term; null for none.</summary>
+    public AppendStream? StreamIn(long term) => _stream is { } stream && stream.Term == term ? stream : null;
+
+    /// <summary>Whether it has left, and its connections are closed.</summary>
+    public bool IsClosed => _isClosed;
+
+    /// <summary>
+    /// The latest term and committed index that the member was seen to have. If it comes back with less, it has lost
+    /// data.
+    /// </summary>
+    public Watermark Watermark { get; } = new();
+
+    /// <summary>Whether its connections to this leader fail, as it reported last.</summary>
+    public bool CannotConnectToLeader { get; private set; }
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
     public PeerDiskSpace? DiskSpace => Volatile.Read(ref _diskSpace);
@@ -106,6 +118,34 @@ internal sealed partial class PeerMember(
     public void Attach(RaftNode to) => _node = to;
 
     public void RecordContact() => Volatile.Write(ref _contactAt, time.GetTimestamp());
+
+    public void OnMatched() => Matched?.Invoke();
+
+    /// <summary>Sends entries or a heartbeat, and records what the reply says about the member.</summary>
+    /// <exception cref="MemberUnavailableException">It gave no response.</exception>
+    public async Task<AppendReply> AppendAsync(AppendRequest request, bool isBypass, CancellationToken token)
+    {
+        // Only heartbeats are timed, because entries add the time of the disk.
+        Func<AppendRequest, CancellationToken, ValueTask<AppendReply>> send = isBypass
+            ? link!.BypassAsync
+            : link!.AppendAsync;
+        var reply = await CallAsync(send, request, isTimed: request.Entries.Count == 0, token).ConfigureAwait(false);
+        Recovery = reply.Recovery;
+        CannotConnectToLeader = reply.CannotConnectToLeader;
+        if (reply.Term > request.Term)
+        {
+            Candidate?.OnLaterTerm(reply.Term);
+        }
+
+        // Free is -1 if the member does not report its disk. Store it only if it has changed, to save an allocation.
+        var isUnchanged = _diskSpace is { } stored && stored.Free == reply.Free && stored.IsLow == reply.IsLow;
+        if (reply.Free >= 0 && !isUnchanged)
+        {
+            Volatile.Write(ref _diskSpace, new PeerDiskSpace(reply.Free, reply.IsLow));
+        }
+
+        return reply;
+    }
 
     /// <summary>Requests its vote or pre-vote, after the previous request has ended.</summary>
     /// <returns>Its response; null when it gave none, or the request was no longer needed by then.</returns>
@@ -162,7 +202,10 @@ internal sealed partial class PeerMember(
             }
         );
 
-    /// <summary>Called in each round, with the entries that the library thinks the member lacks.</summary>
+    /// <summary>
+    /// Called in each round, once in a heartbeat interval. The result says only whether the member responds:
+    /// <c>Replicated</c> makes the library commit nothing, and a round confirms no read.
+    /// </summary>
     Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
         long term,
         TList entries,
@@ -172,19 +215,12 @@ internal sealed partial class PeerMember(
         CancellationToken token
     )
     {
-        Invariant.Holds(entries is EntryRange, "entries to send come from this project's log");
-        var range = (EntryRange)(object)entries;
-
-        // The library also replicates to this node itself, whose log has the entries already.
-        return _remote
-            ? SendEntriesAsync(term, range, prevLogIndex, prevLogTerm, commitIndex, isRound: true, token)
-            : Task.FromResult(Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last));
+        var status = new ReplicationStatus { Result = HeartbeatResult.Replicated, LastIndex = prevLogIndex };
+        return !_remote || OnRound?.Invoke(this) == true
+            ? Task.FromResult(new Result<ReplicationStatus> { Term = term, Value = status })
+            : Task.FromException<Result<ReplicationStatus>>(new MemberUnavailableException(this, "it does not respond"));
     }
 
-    /// <summary>
-    /// Called instead when those entries were compacted. The library's snapshot is only a marker with an index and a
-    /// term; the real one is sent in the background.
-    /// </summary>
     Task<Result<HeartbeatResult>> IRaftClusterMember.InstallSnapshotAsync(
         long term,
         IRaftLogEntry snapshot,
@@ -192,7 +228,7 @@ internal sealed partial class PeerMember(
         IDataTransferObject configuration,
         long configurationVersion,
         CancellationToken token
-    ) => ProbeOrSendSnapshotAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
+    ) => throw new InvariantException("the log never gives the library a snapshot");
 
     // Reads use this project's own read index, so the library's is never requested.
     Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) =>
@@ -217,6 +253,7 @@ internal sealed partial class PeerMember(
     /// <summary>Closes the connections.</summary>
     public void Close()
     {
+        _isClosed = true;
         Snapshots?.Dispose();
         link?.Dispose();
     }
@@ -266,11 +303,4 @@ internal sealed partial class PeerMember(
             MemberStatusChanged?.Invoke(new ClusterMemberStatusChangedEventArgs<PeerMember>(this, before, now));
         }
     }
-
-    private static Result<ReplicationStatus> Reply(long term, HeartbeatResult result, long lastIndex) =>
-        new()
-        {
-            Term = term,
-            Value = new ReplicationStatus { Result = result, LastIndex = lastIndex },
-        };
 }

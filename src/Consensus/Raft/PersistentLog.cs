@@ -23,7 +23,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <code>
 /// a voter       UpdateTermAsync, IsVotedFor, UpdateVotedForAsync
 /// a candidate   IncrementTermAsync; and when it has won, AppendAsync with an empty entry
-/// a leader      AppendAsync with one entry, ReadAsync for each follower, CommitAsync
+/// a leader      AppendAsync with one entry, ReadAsync in each round; CommitAsync if it is the only voter
 /// a follower    AppendAsync with the leader's entries, CommitAsync
 /// </code>
 /// </remarks>
@@ -303,7 +303,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
         // this response acknowledges everything up to its position. StoreAsync may write on this thread, which delays
-        // nothing, because the leader sends no more before the response.
+        // nothing, because the leader's next request waits for this one.
         if (!await _log.StoreAsync(received, last, _progress.Committed).ConfigureAwait(false))
         {
             throw new OperationCanceledException(
@@ -355,8 +355,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         CancellationToken token
     )
     {
-        // The library reads for three purposes: to learn an entry's term, to send a snapshot, and to send entries. The
-        // second argument of its reader is the index of a snapshot, and null for ordinary entries.
+        // The second argument of the library's reader is the index of a snapshot, and null for ordinary entries.
         if (reader.LogEntryMetadataOnly)
         {
             // A leader with a longer log also asks this of a follower. A missing entry has term 0.
@@ -365,16 +364,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(entry, null, token);
         }
 
-        if (startIndex < _log.FirstIndex)
-        {
-            // The entries were compacted. Return a snapshot marker, so that the library requests a snapshot up to the
-            // log's floor.
-            var floor = Floor;
-            RaftEntry[] snapshot = [new(new LogEntry(floor.Index, floor.Term, LogEntryKind.Empty, Payload: default))];
-            return reader.ReadAsync<RaftEntry, RaftEntry[]>(snapshot, floor.Index, token);
-        }
-
-        return reader.ReadAsync<RaftEntry, EntryRange>(new EntryRange(_log, startIndex, endIndex), null, token);
+        // The library's rounds carry no entries: Replicator sends those.
+        return reader.ReadAsync<RaftEntry, RaftEntry[]>([], null, token);
     }
 
     private static TaskCompletionSource NewSource() => new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -50,29 +50,37 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     /// this leader's term are counted.
     /// </summary>
     /// <param name="term">The term in which this node leads.</param>
-    /// <param name="index">The index that the library would commit.</param>
+    /// <param name="index">The last index to consider.</param>
     /// <returns>At most <paramref name="index"/>; 0 for nothing.</returns>
     public long Committable(long term, long index)
     {
+        var majorityIndex = Math.Min(index, ReachedByMajority(log.LastIndex, term, static stream => stream.Match));
+
+        // An earlier term's entry is never committed by counting replicas, because a later leader could still lack it.
+        return log.TermAt(majorityIndex) == term ? majorityIndex : 0;
+    }
+
+    /// <summary>The highest value that a majority of the voters have reached.</summary>
+    /// <param name="own">This node's value.</param>
+    /// <param name="term">The term in which it leads.</param>
+    /// <param name="valueOf">Returns another voter's value. One without a stream has 0.</param>
+    public long ReachedByMajority(long own, long term, Func<AppendStream, long> valueOf)
+    {
         var configuration = configurations.Newest(log).Configuration;
-        Span<long> matches = stackalloc long[ClusterConfiguration.MaximumMembers];
+        Span<long> values = stackalloc long[ClusterConfiguration.MaximumMembers];
         var count = 0;
         foreach (var voter in configuration.Members)
         {
             if (voter.IsVoter)
             {
-                matches[count++] = voter.Id == self ? log.LastIndex : peers.Find(voter.Id)?.MatchIndex(term) ?? 0;
+                var other = peers.Find(voter.Id)?.StreamIn(term) is { } stream ? valueOf(stream) : 0;
+                values[count++] = voter.Id == self ? own : other;
             }
         }
 
-        matches = matches[..count];
-        matches.Sort();
-        // In ascending order, the voters from this position on are a majority, and all have at least its index. For
+        // In ascending order, the voters from this position on are a majority, and all have at least its value. For
         // example, [3, 7, 9] gives 7.
-        var majorityIndex = Math.Min(index, count == 0 ? 0 : matches[count - configuration.Majority]);
-
-        // An earlier term's entry is never committed by counting replicas, because a later leader could still lack it.
-        // The library has applied that rule to its own index, so only a lower one is checked.
-        return majorityIndex == index || log.TermAt(majorityIndex) == term ? majorityIndex : 0;
+        values[..count].Sort();
+        return count == 0 ? 0 : values[count - configuration.Majority];
     }
 }

@@ -5,8 +5,7 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
-/// Gets read indexes from the leader, on a follower. One request is in flight at a time, and it serves all callers that
-/// wait when it is sent.
+/// Gets read indexes from the leader, on a follower. A request serves all callers that wait when it is sent.
 /// </summary>
 internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement replacement)
 {
@@ -42,7 +41,7 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     }
 
     private SharedRound AddRound(IPeerLink link, Member leader) =>
-        _rounds.GetValue(link, _ => new SharedRound(() => GetIndexAsync(link, replacement.WhenReplaced(leader))));
+        _rounds.GetValue(link, _ => new SharedRound(() => GetIndexAsync(link, replacement.WhenReplaced(leader)), () => link.PacingOf(PeerChannel.Questions)));
 
     /// <summary>
     /// Runs one shared request. No single caller may cancel it, but it ends with null when another leader is known.

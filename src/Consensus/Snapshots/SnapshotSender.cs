@@ -41,7 +41,10 @@ internal sealed partial class SnapshotSender(
     /// </summary>
     private const int ChunkBytes = 64 << 10;
 
-    // The timeouts for one request, and for the order to install.
+    /// <summary>The chunks in flight. Their 4 MiB fill a link of 200 Mbit/s with a round trip of 150 ms.</summary>
+    private const int WindowChunks = 64;
+
+    // How long the follower may be silent after a request, and after the order to install.
     private static readonly TimeSpan _chunkLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _installLimit = TimeSpan.FromMinutes(5);
 
@@ -171,7 +174,7 @@ internal sealed partial class SnapshotSender(
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, BytesReceived(manifest, reply));
         while (reply.Response == SnapshotResponse.Continue)
         {
-            reply = await SendFileAsync(copy, reply, term, token).ConfigureAwait(false);
+            reply = await SendChunksAsync(copy, reply, term, token).ConfigureAwait(false);
         }
 
         if (reply.Response == SnapshotResponse.Complete)
@@ -207,8 +210,11 @@ internal sealed partial class SnapshotSender(
         }
     }
 
-    /// <summary>Sends the rest of the file that the receiver requests.</summary>
-    private async Task<SnapshotReply> SendFileAsync(
+    /// <summary>
+    /// Sends the rest of the file that the receiver requests, and the files after it, without waiting for each reply.
+    /// </summary>
+    /// <returns>The last reply. The receiver ignores a chunk that it does not need next.</returns>
+    private async Task<SnapshotReply> SendChunksAsync(
         CachedSnapshot copy,
         SnapshotReply requested,
         long term,
@@ -229,27 +235,47 @@ internal sealed partial class SnapshotSender(
             );
         }
 
-        using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[fileNumber].Name));
-        while (requested.Response == SnapshotResponse.Continue && requested.File == fileNumber)
+        var inFlight = new Queue<(Task<SnapshotReply> Reply, int Length)>();
+        try
         {
-            var length = (int)Math.Min(ChunkBytes, manifest.Files[fileNumber].Length - requested.Offset);
-            await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
-            requested = await CallAsync(
-                    ReadChunkFrame(file, manifest.Id, fileNumber, requested.Offset, length, term),
-                    term,
-                    _chunkLimit,
-                    token
-                )
-                .ConfigureAwait(false);
-            measures.SnapshotBytesSent.Add(length);
-            Progress = new SnapshotProgress(
-                manifest.Position.Index,
-                BytesReceived(manifest, requested),
-                manifest.Bytes
+            for (var offset = requested.Offset; fileNumber < manifest.Files.Length; (fileNumber, offset) = (fileNumber + 1, 0))
+            {
+                var (name, fileLength) = manifest.Files[fileNumber];
+                using var file = File.OpenHandle(Path.Combine(copy.Folder, name));
+
+                // An empty file has one empty chunk.
+                do
+                {
+                    var length = (int)Math.Min(ChunkBytes, fileLength - offset);
+                    await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
+                    var frame = ReadChunkFrame(file, manifest.Id, fileNumber, offset, length, term);
+                    inFlight.Enqueue((CallAsync(frame, term, _chunkLimit, token), length));
+                    offset += length;
+                    await TakeRepliesAsync(leave: WindowChunks - 1).ConfigureAwait(false);
+                } while (offset < fileLength);
+            }
+
+            await TakeRepliesAsync(leave: 0).ConfigureAwait(false);
+            return requested;
+        }
+        finally
+        {
+            // After a failure, the next transfer must not begin among these chunks.
+            await ((Task)Task.WhenAll(inFlight.Select(chunk => chunk.Reply))).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing
             );
         }
 
-        return requested;
+        // Takes the replies that have arrived, and waits for more until few enough chunks are in flight.
+        async Task TakeRepliesAsync(int leave)
+        {
+            while (inFlight.TryPeek(out var oldest) && (oldest.Reply.IsCompleted || inFlight.Count > leave))
+            {
+                requested = await inFlight.Dequeue().Reply.ConfigureAwait(false);
+                measures.SnapshotBytesSent.Add(oldest.Length);
+                Progress = new SnapshotProgress(manifest.Position.Index, BytesReceived(manifest, requested), manifest.Bytes);
+            }
+        }
     }
 
     private static byte[] ReadChunkFrame(

@@ -34,6 +34,9 @@ internal enum FrameKind : byte
     Propose = 16,
     ProposeReply = 17,
 
+    // Bytes of a long request are arriving. It precedes the response, and is none.
+    Receiving = 18,
+
     // The caller is no longer a member.
     Removed = 20,
 
@@ -44,7 +47,7 @@ internal enum FrameKind : byte
 
 /// <summary>
 /// Encodes and decodes the frames between nodes: <c>length:u32 (of what follows), kind:u8, body</c>, with all numbers
-/// little-endian. A connection carries one kind of request, and each gets its response before the next is sent.
+/// little-endian. A connection carries one kind of request, and the responses have the order of the requests.
 /// docs/internals/formats/peer.md lists the bodies.
 /// </summary>
 internal static partial class Frame
@@ -64,6 +67,12 @@ internal static partial class Frame
     /// The first protocol in which a leader respects a follower's stage of recovery from a lost disk.
     /// </summary>
     public const ushort FirstWithRecovery = 8;
+
+    /// <summary>
+    /// The first protocol whose nodes report arriving bytes, have a channel for heartbeats, and serve the requests of
+    /// one connection together.
+    /// </summary>
+    public const ushort FirstWithStreaming = 9;
 
     /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;
@@ -336,6 +345,17 @@ internal static partial class Frame
         WriteHead(frame, kind, bodyLength);
         body = frame.AsSpan(HeadLength);
         return frame;
+    }
+
+    /// <summary>Reads the length of the body from a frame's head.</summary>
+    /// <exception cref="InvalidDataException">No frame has that length.</exception>
+    public static int BodyLengthOf(ReadOnlySpan<byte> head)
+    {
+        // The length in the head includes the byte of the kind.
+        var length = BinaryPrimitives.ReadInt32LittleEndian(head) - 1;
+        return length is >= 0 and <= MaximumLength
+            ? length
+            : throw new InvalidDataException($"a frame of {length} bytes, of at most {MaximumLength}");
     }
 
     public static void WriteHead(Span<byte> frame, FrameKind kind, int bodyLength)

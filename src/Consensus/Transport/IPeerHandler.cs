@@ -22,6 +22,9 @@ internal interface IPeerHandler
         CancellationToken token
     );
 
+    /// <summary>Called when bytes of a leader's request have arrived, and the rest is still missing.</summary>
+    void ReceivingAppend(string leader, long term);
+
     /// <summary>Called when a node's replication connection has closed.</summary>
     void Disconnected(string other);
 

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The client side of the connections to one other node. Calls of one kind are sequential; different kinds do not wait
-/// for each other.
+/// The client side of the connections to one other node. Calls of one kind arrive in their order, unless the connection
+/// breaks. Different kinds do not wait for each other.
 /// </summary>
 internal interface IPeerLink : IReplicaLink, IDisposable
 {
@@ -21,6 +21,28 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// Whether the other node can read a configuration with DNS names; false before its first handshake.
     /// </summary>
     bool SupportsDnsNames { get; }
+
+    /// <summary>
+    /// Whether the other node serves several requests of one kind together, and accepts <see cref="BypassAsync"/>;
+    /// false before its first handshake.
+    /// </summary>
+    bool SupportsStreaming => false;
+
+    /// <summary>
+    /// The duration of the quickest recent call with entries, questions or proposals; zero before the first.
+    /// </summary>
+    TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
+
+    /// <summary>
+    /// The round trip to give to <see cref="Pacing"/>. It is zero for a node that would serve the requests one after
+    /// the other, so that it gets one at a time.
+    /// </summary>
+    TimeSpan PacingOf(PeerChannel channel) => SupportsStreaming ? RoundTripOf(channel) : TimeSpan.Zero;
+
+    /// <summary>Sends a heartbeat that does not queue behind the entries in flight.</summary>
+    /// <exception cref="PeerUnavailableException">There was no response.</exception>
+    ValueTask<AppendReply> BypassAsync(AppendRequest heartbeat, CancellationToken token) =>
+        AppendAsync(heartbeat, token);
 
     /// <summary>Sends entries, or an empty heartbeat.</summary>
     /// <exception cref="PeerUnavailableException">
@@ -43,7 +65,7 @@ internal interface IPeerLink : IReplicaLink, IDisposable
 
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
     /// <param name="frame">The whole frame.</param>
-    /// <param name="limit">How long the response may take.</param>
+    /// <param name="limit">How long the other node may be silent.</param>
     /// <param name="token">Cancels the call.</param>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token);
@@ -108,7 +130,14 @@ internal readonly record struct AppendRequest(
     long Committed,
     StateAt State,
     IReadOnlyList<LogEntry> Entries
-);
+)
+{
+    /// <summary>Whether a request of the same leader begins where this one ends.</summary>
+    public bool IsContinuedBy(in AppendRequest next) =>
+        next.Term == Term
+        && next.PreviousIndex == PreviousIndex + Entries.Count
+        && next.PreviousTerm == (Entries.Count == 0 ? PreviousTerm : Entries[^1].Term);
+}
 
 /// <summary>A node's state hash after an entry.</summary>
 /// <param name="Index">The entry's index; 0 for none.</param>

@@ -1,16 +1,12 @@
-using System.Buffers.Binary;
 using System.Diagnostics;
 using System.Net.Sockets;
-using System.Text;
-using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The client side of one channel to one node: it connects when needed, sends a request, and awaits the response. Any
-/// failure closes the connection, so that a late response is never mistaken for another request's. A connection attempt
-/// has its own timeout and outlives the request that started it, because between distant or busy nodes it takes longer
-/// than a request may.
+/// The client side of one channel to one node: it connects when needed, and makes calls (<see cref="CallPipeline"/>).
+/// A call fails after a silence, however long it takes while bytes flow. A connection attempt has its own timeout and
+/// outlives the request that started it, because between distant or busy nodes it takes longer than a request may.
 /// </summary>
 /// <param name="to">The other node.</param>
 /// <param name="host">Its addresses. After a failure, the next attempt starts with another one.</param>
@@ -44,17 +40,20 @@ internal sealed partial class PeerConnection(
     /// </summary>
     private static readonly TimeSpan _handshakeLimit = TimeSpan.FromSeconds(10);
 
-    // Allows one request at a time.
-    private readonly SemaphoreSlim _callLock = new(1, 1);
+    /// <summary>
+    /// A node of an older protocol does not report arriving bytes, so a request gets the time that it takes at this
+    /// rate.
+    /// </summary>
+    private const double AssumedBytesPerSecond = 128 << 10;
+
+    private readonly RoundTripFloor _roundTrip = new();
     private readonly CancellationTokenSource _closing = new();
 
     // Guards the latest attempt to connect, which all callers share.
     private readonly Lock _connectLock = new();
     private Task _connectAttempt = Task.CompletedTask;
 
-    // The buffer for responses, which each call reuses.
-    private byte[] _replyBuffer = new byte[256];
-    private PeerSocket? _socket;
+    private CallPipeline? _pipeline;
 
     // The timestamp at which the last attempt to connect failed; 0 if it did not.
     private long _failedAt;
@@ -62,12 +61,17 @@ internal sealed partial class PeerConnection(
     // The rejection that was logged last, so that retries don't log it again.
     private string? _lastRejection;
 
-    /// <summary>Sends a frame and awaits the response.</summary>
+    /// <summary>The duration of the quickest recent call; zero before the first.</summary>
+    public TimeSpan RoundTrip => _roundTrip.Value;
+
+    /// <summary>
+    /// Sends a frame and awaits the response. While the connection lasts, frames are sent in the order of the calls.
+    /// </summary>
     /// <param name="frame">The whole frame.</param>
     /// <param name="expected">The kind of the response.</param>
     /// <param name="read">Reads the response's body.</param>
-    /// <param name="limit">The time limit: of the channel's requests, or the caller's own.</param>
-    /// <param name="token">Cancels the call.</param>
+    /// <param name="limit">How long the other node may be silent.</param>
+    /// <param name="token">Cancels the call. That closes the connection, and so fails the other calls.</param>
     /// <exception cref="PeerUnavailableException">No response.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<TReply> CallAsync<TReply>(
@@ -78,93 +82,50 @@ internal sealed partial class PeerConnection(
         CancellationToken token
     )
     {
-        await _callLock.WaitAsync(token).ConfigureAwait(false);
+        token.ThrowIfCancellationRequested();
+        var sent = false;
         try
         {
-            using var expiry = new TimeLimit(limit, clocks.Local, token);
-            var sent = false;
-            try
+            var pipeline = DropIfStale();
+            while (pipeline is null)
             {
-                CloseIfStale();
-                // Dispose may clear the field at any time, so work with a local copy. A request on a disposed socket
-                // fails.
-                var socket = Volatile.Read(ref _socket);
-                while (socket is null)
-                {
-                    await EnsureConnectingAsync().WaitAsync(expiry.Token).ConfigureAwait(false);
-
-                    // The time for connecting does not count against the request.
-                    expiry.CancelAfter(limit);
-                    expiry.Token.ThrowIfCancellationRequested();
-                    socket = Volatile.Read(ref _socket);
-                }
-
-                ThrowIfWouldOverwrite(socket.Lineage);
-                sent = true;
-                await socket.SendAsync(frame, expiry.Token).ConfigureAwait(false);
-                PeerTraffic.Sent.Add(frame.Length);
-                var (kind, body) = await ReceiveAsync(socket, expiry.Token).ConfigureAwait(false);
-                PeerTraffic.Received.Add(Frame.HeadLength + body.Length);
-                // A frame of another kind carries an error message.
-                return kind == expected
-                    ? read(body)
-                    : throw new PeerUnavailableException(
-                        $"{to.Id} could not respond: {Encoding.UTF8.GetString(body.Span)}"
-                    );
+                using var expiry = new TimeLimit(limit, clocks.Local, token);
+                await EnsureConnectingAsync().WaitAsync(expiry.Token).ConfigureAwait(false);
+                pipeline = Volatile.Read(ref _pipeline);
             }
-            catch (Exception lost)
+
+            ThrowIfWouldOverwrite(pipeline.Welcome.Lineage);
+            if (pipeline.Welcome.Protocol < Frame.FirstWithStreaming)
             {
-                // The response may still arrive, and the next request would take it for its own.
-                if (sent)
-                {
-                    Close();
-                }
+                limit += TimeSpan.FromSeconds(frame.Length / AssumedBytesPerSecond);
+            }
 
-                var isCancelledByCaller = lost is OperationCanceledException && token.IsCancellationRequested;
-                if (isCancelledByCaller)
-                {
-                    throw;
-                }
-
-                // IsSent tells the caller whether the request may have been carried out.
-                if (IsTimeoutOrBrokenConnection(lost))
-                {
-                    var unavailable = lost as PeerUnavailableException ?? NoResponse(lost, limit);
-                    unavailable.IsSent = sent;
-                    throw unavailable;
-                }
-
+            sent = true;
+            var startedAt = Stopwatch.GetTimestamp();
+            var reply = await pipeline.CallAsync(frame, expected, read, limit, token).ConfigureAwait(false);
+            _roundTrip.Add(startedAt, Stopwatch.GetTimestamp());
+            return reply;
+        }
+        catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
+        {
+            if (lost is OperationCanceledException && token.IsCancellationRequested)
+            {
                 throw;
             }
-        }
-        finally
-        {
-            _callLock.Release();
+
+            // IsSent tells the caller whether the request may have been carried out.
+            var unavailable = lost as PeerUnavailableException ?? NoResponse(lost, limit);
+            unavailable.IsSent = sent;
+            throw unavailable;
         }
     }
 
-    /// <summary>
-    /// Connects in advance, if there is no connection. It returns true at once while a call is running, because that
-    /// call has connected or is connecting.
-    /// </summary>
+    /// <summary>Connects in advance, if there is no connection.</summary>
     /// <returns>False if the attempt to connect has failed.</returns>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<bool> PrepareAsync(CancellationToken token)
     {
-        if (!await _callLock.WaitAsync(0, token).ConfigureAwait(false))
-        {
-            return true;
-        }
-
-        try
-        {
-            CloseIfStale();
-        }
-        finally
-        {
-            _callLock.Release();
-        }
-
+        DropIfStale();
         var attempt = EnsureConnectingAsync();
         await attempt.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         token.ThrowIfCancellationRequested();
@@ -187,6 +148,11 @@ internal sealed partial class PeerConnection(
 
     private PeerUnavailableException NoResponse(Exception lost, TimeSpan limit)
     {
+        if (lost is UnexpectedFrameException)
+        {
+            return new PeerUnavailableException($"{to.Id} could not respond: {lost.Message}");
+        }
+
         var reason = lost is OperationCanceledException ? $"not within {limit.TotalMilliseconds:0} ms" : lost.Message;
         return new PeerUnavailableException($"{to.Id} at {to.Peer} did not respond: {reason}", lost);
     }
@@ -199,7 +165,7 @@ internal sealed partial class PeerConnection(
             if (_connectAttempt.IsCompleted)
             {
                 _ = _connectAttempt.Exception; // Observe the exception: the attempt may have had no waiter.
-                _connectAttempt = Volatile.Read(ref _socket) is null ? ConnectAfterDelayAsync() : Task.CompletedTask;
+                _connectAttempt = Volatile.Read(ref _pipeline) is null ? ConnectAfterDelayAsync() : Task.CompletedTask;
             }
 
             return _connectAttempt;
@@ -220,7 +186,7 @@ internal sealed partial class PeerConnection(
 
         try
         {
-            Interlocked.Exchange(ref _socket, await ConnectAsync().ConfigureAwait(false));
+            Interlocked.Exchange(ref _pipeline, await ConnectAsync().ConfigureAwait(false));
             _failedAt = 0;
         }
         catch
@@ -238,7 +204,7 @@ internal sealed partial class PeerConnection(
 
     // Opens the socket, secures it, and performs the handshake: this node sends a hello, and gets a welcome or a
     // rejection.
-    private async ValueTask<PeerSocket> ConnectAsync()
+    private async ValueTask<CallPipeline> ConnectAsync()
     {
         ObjectDisposedException.ThrowIf(_closing.IsCancellationRequested, this);
 
@@ -257,22 +223,29 @@ internal sealed partial class PeerConnection(
                 await connecting.ProtectAsync(to, protection, token).ConfigureAwait(false);
             }
 
-            var hello = CreateHello();
+            var pipeline = new CallPipeline(connecting, clocks.Local);
             var sentAt = clocks.Timestamp;
-            await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
-            var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
-            if (kind != FrameKind.Welcome)
-            {
-                throw ReportRejection(kind, body.Span);
-            }
-
-            AcceptWelcome(connecting, body.Span, sentAt);
-            return connecting;
+            pipeline.Welcome = await pipeline
+                .CallAsync(
+                    Frame.Hello(CreateHello()),
+                    FrameKind.Welcome,
+                    static body => Frame.ReadWelcome(body.Span),
+                    Timeout.InfiniteTimeSpan,
+                    token
+                )
+                .ConfigureAwait(false);
+            AcceptWelcome(connecting, pipeline.Welcome, sentAt);
+            return pipeline;
         }
-        catch
+        catch (Exception failure)
         {
             connecting?.Dispose();
             host.RecordFailure();
+            if (failure is UnexpectedFrameException rejection)
+            {
+                throw ReportRejection(rejection);
+            }
+
             throw;
         }
     }
@@ -297,11 +270,9 @@ internal sealed partial class PeerConnection(
     /// Passes on what the handshake has shown: a working address, the other node's wall clock and cluster time, and its
     /// testimony about this node's log. <paramref name="helloSentAt"/> is the timestamp of the hello.
     /// </summary>
-    private void AcceptWelcome(PeerSocket socket, ReadOnlySpan<byte> body, long helloSentAt)
+    private void AcceptWelcome(PeerSocket socket, Frame.WelcomeBody welcome, long helloSentAt)
     {
         _lastRejection = null;
-        var welcome = Frame.ReadWelcome(body);
-        socket.Lineage = welcome.Lineage;
         host.RecordSuccess(socket.Remote);
         clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
         identity.OnTestimony?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
@@ -309,11 +280,10 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>Logs a rejected hello, reports a removal of this node, and returns the exception to throw.</summary>
-    private PeerUnavailableException ReportRejection(FrameKind kind, ReadOnlySpan<byte> body)
+    private PeerUnavailableException ReportRejection(UnexpectedFrameException frame)
     {
         // If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
-        var (removedBy, rejection) =
-            kind == FrameKind.Removed ? Frame.ReadRemoved(body) : (0, Encoding.UTF8.GetString(body));
+        var (removedBy, rejection) = frame.Kind == FrameKind.Removed ? Frame.ReadRemoved(frame.Body) : (0, frame.Message);
 
         // Log each reason once, unless it is transient: the other node is starting or stopping.
         if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
@@ -330,67 +300,24 @@ internal sealed partial class PeerConnection(
         return new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
     }
 
-    /// <summary>Reads one frame. Its body is a slice of the reply buffer, and is valid until the next call.</summary>
-    private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(
-        PeerSocket from,
-        CancellationToken token
-    )
-    {
-        // Responses are small, so one read usually gets all of it.
-        var received = 0;
-        while (received < Frame.HeadLength)
-        {
-            received += await ReceiveSomeAsync(from, _replyBuffer.AsMemory(received), token).ConfigureAwait(false);
-        }
-
-        // The length in the head includes the byte of the kind, which follows it.
-        var length = BinaryPrimitives.ReadInt32LittleEndian(_replyBuffer) - 1;
-        if (length < 0 || length > Frame.MaximumLength)
-        {
-            throw new InvalidDataException($"a frame of {length} bytes, of at most {Frame.MaximumLength}");
-        }
-
-        var frameLength = Frame.HeadLength + length;
-        if (frameLength > _replyBuffer.Length)
-        {
-            Array.Resize(ref _replyBuffer, frameLength);
-        }
-
-        while (received < frameLength)
-        {
-            received += await ReceiveSomeAsync(from, _replyBuffer.AsMemory(received), token).ConfigureAwait(false);
-        }
-
-        return received == frameLength
-            ? ((FrameKind)_replyBuffer[4], _replyBuffer.AsMemory(Frame.HeadLength, length))
-            : throw new InvalidDataException("more than one response to one request");
-    }
-
-    private static async ValueTask<int> ReceiveSomeAsync(PeerSocket from, Memory<byte> into, CancellationToken token)
-    {
-        var count = await from.ReceiveAsync(into, token).ConfigureAwait(false);
-        return count > 0 ? count : throw new IOException("the connection was closed");
-    }
-
     /// <summary>
-    /// Closes a connection that the other node has closed, as when it has restarted since the last request. For votes
-    /// that request may be long ago, and using the dead socket would cost an election.
+    /// Drops a connection that has failed or that the other node has closed, as when it has restarted since the last
+    /// request. For votes that request may be long ago, and using the dead socket would cost an election.
     /// </summary>
-    private void CloseIfStale()
+    /// <returns>The connection, if it is usable.</returns>
+    private CallPipeline? DropIfStale()
     {
-        try
+        // This node's first write may have come since the handshake, and shown that the two histories (lineages)
+        // differ. The next hello reports that, and is rejected.
+        var pipeline = Volatile.Read(ref _pipeline);
+        if (pipeline is null || !(pipeline.IsClosed || pipeline.Welcome.Lineage.Contradicts(identity.Lineage())))
         {
-            // This node's first write may have come since the handshake, and shown that the two histories (lineages)
-            // differ. The next hello reports that, and is rejected.
-            if (_socket is { } socket && (socket.IsClosedByPeer || socket.Lineage.Contradicts(identity.Lineage())))
-            {
-                Close();
-            }
+            return pipeline;
         }
-        catch (ObjectDisposedException)
-        {
-            // The link is being closed.
-        }
+
+        Interlocked.CompareExchange(ref _pipeline, null, pipeline);
+        pipeline.Dispose();
+        return null;
     }
 
     /// <summary>
@@ -400,7 +327,8 @@ internal sealed partial class PeerConnection(
     /// </summary>
     private void ThrowIfWouldOverwrite(Lineage other)
     {
-        if (channel is not (PeerChannel.Entries or PeerChannel.Snapshots) || !identity.LacksWritesOf(other))
+        var isFromLeader = channel is PeerChannel.Entries or PeerChannel.Heartbeats or PeerChannel.Snapshots;
+        if (!isFromLeader || !identity.LacksWritesOf(other))
         {
             return;
         }
@@ -415,7 +343,7 @@ internal sealed partial class PeerConnection(
         throw new PeerUnavailableException(reason);
     }
 
-    private void Close() => Interlocked.Exchange(ref _socket, null)?.Dispose();
+    private void Close() => Interlocked.Exchange(ref _pipeline, null)?.Dispose();
 
     private static partial class Log
     {

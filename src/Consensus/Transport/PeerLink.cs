@@ -19,6 +19,7 @@ internal sealed class PeerLink : IPeerLink
     ];
 
     private readonly PeerConnection _entries;
+    private readonly PeerConnection _heartbeats;
     private readonly PeerConnection _votes;
 
     // _queries requests read indexes from a leader, and _orders carries a leader's order to take over.
@@ -56,8 +57,9 @@ internal sealed class PeerLink : IPeerLink
 
         _callTimeout = options.ElectionTimeout * 2;
         var connectLimit = _callTimeout > _minConnectTimeout ? _callTimeout : _minConnectTimeout;
-        // Only the entries, which a leader sends continually, wait before they reconnect after a failure.
+        // Only the appends, which a leader sends continually, wait before they reconnect after a failure.
         _entries = CreateConnection(PeerChannel.Entries, options.HeartbeatInterval);
+        _heartbeats = CreateConnection(PeerChannel.Heartbeats, options.HeartbeatInterval);
         _votes = CreateConnection(PeerChannel.Votes, TimeSpan.Zero);
         _queries = CreateConnection(PeerChannel.Questions, TimeSpan.Zero);
         _snapshots = CreateConnection(PeerChannel.Snapshots, TimeSpan.Zero);
@@ -86,7 +88,28 @@ internal sealed class PeerLink : IPeerLink
 
     public bool AcceptsProposals => _protocol >= Frame.FirstWithProposals;
 
-    public async ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token)
+    public bool SupportsStreaming => _protocol >= Frame.FirstWithStreaming;
+
+    public TimeSpan RoundTripOf(PeerChannel channel) =>
+        channel switch
+        {
+            PeerChannel.Entries => _entries.RoundTrip,
+            PeerChannel.Questions => _queries.RoundTrip,
+            PeerChannel.Proposals => _proposals.RoundTrip,
+            _ => throw new ArgumentOutOfRangeException(nameof(channel)),
+        };
+
+    public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
+        AppendAsync(_entries, request, token);
+
+    public ValueTask<AppendReply> BypassAsync(AppendRequest heartbeat, CancellationToken token) =>
+        AppendAsync(_heartbeats, heartbeat, token);
+
+    private async ValueTask<AppendReply> AppendAsync(
+        PeerConnection connection,
+        AppendRequest request,
+        CancellationToken token
+    )
     {
         var length = Frame.AppendLength(request);
         var frame = ArrayPool<byte>.Shared.Rent(length);
@@ -94,7 +117,7 @@ internal sealed class PeerLink : IPeerLink
         {
             Frame.WriteAppend(frame.AsSpan(0, length), request);
             var requestedAt = _clocks.Timestamp;
-            var reply = await _entries
+            var reply = await connection
                 .CallAsync(frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _callTimeout, token)
                 .ConfigureAwait(false);
             _clocks.Observe(_to, reply.Clock, requestedAt);
@@ -121,6 +144,12 @@ internal sealed class PeerLink : IPeerLink
             {
                 return;
             }
+        }
+
+        // On a short link, the first heartbeat that must pass entries can open its connection in no time.
+        if (SupportsStreaming && Pacing.IsLong(_entries.RoundTrip))
+        {
+            await _heartbeats.PrepareAsync(token).ConfigureAwait(false);
         }
     }
 
@@ -202,6 +231,7 @@ internal sealed class PeerLink : IPeerLink
     {
         Array.ForEach(_replicaConnections, connection => connection.Dispose());
         _entries.Dispose();
+        _heartbeats.Dispose();
         _votes.Dispose();
         _queries.Dispose();
         _snapshots.Dispose();

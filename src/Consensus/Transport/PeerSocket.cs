@@ -12,11 +12,6 @@ internal sealed class PeerSocket : IDisposable
     private PeerSocket(Socket socket) => _socket = socket;
 
     /// <summary>
-    /// What the other node said in the handshake about its history, such as the time of the first write.
-    /// </summary>
-    public Lineage Lineage { get; set; }
-
-    /// <summary>
     /// Whether the other end has closed the connection. It never sends unrequested data, so a readable socket means
     /// that.
     /// </summary>

@@ -44,6 +44,9 @@ internal sealed class DiskAdmission(
     /// <summary>The bytes that one transaction may cost now.</summary>
     public long MaxCost => Measure(refresh: true).MaxAlone;
 
+    /// <summary>The bytes that transactions may cost together, by the last measurement; 0 on a low disk.</summary>
+    public long MaxCostTogether => Measure(refresh: false) is { IsLow: false } disk ? disk.MaxTogether : 0;
+
     /// <summary>
     /// Decides on the first proposals. Those that don't fit get a <see cref="PendingProposal.Rejection"/>, and the
     /// others go into the next entry.

@@ -40,6 +40,12 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
 
     public PendingProposal[] Proposals => proposals;
 
+    /// <summary>The bytes of its transactions.</summary>
+    public long Bytes { get; set; }
+
+    /// <summary>The sum of their <see cref="PendingProposal.WorstCost"/>.</summary>
+    public long WorstCost { get; set; }
+
     /// <summary>The term of its entry.</summary>
     public long Term { get; set; }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Writes;
@@ -12,15 +13,26 @@ namespace RaftCluster.Node.Consensus.Writes;
 // SignalIfDrained wakes a hand-over of the leadership that waits until nothing is queued or in flight.
 internal sealed partial class Proposer
 {
-    /// <summary>Acquires an in-flight slot for a new entry.</summary>
+    /// <summary>The maximum number of entries in flight to a distant majority.</summary>
+    private const int MaxEntriesOnLongLink = 1024;
+
+    /// <summary>
+    /// Acquires an in-flight slot for a new entry. The caller is the proposing thread for as long as it gets one.
+    /// </summary>
     /// <returns>
     /// The proposals that fit into the entry, which stay queued; null when no entry is to be made now.
     /// </returns>
-    private List<PendingProposal>? TryAcquireSlot()
+    private List<PendingProposal>? TryAcquireSlot(bool isProposer)
     {
         lock (_gate)
         {
-            if (_inFlight >= options.MaximumBatchesInFlight || _waiting.Count == 0)
+            if (_isProposing && !isProposer)
+            {
+                return null;
+            }
+
+            _isProposing = _waiting.Count > 0 && (_inFlight < options.MaximumBatchesInFlight || MayOverlap());
+            if (!_isProposing)
             {
                 return null;
             }
@@ -44,6 +56,29 @@ internal sealed partial class Proposer
 
             return next;
         }
+    }
+
+    /// <summary>Whether the waiting proposals need not wait for the entries in flight. Called under the lock.</summary>
+    private bool MayOverlap()
+    {
+        if (_inFlight >= MaxEntriesOnLongLink || _bytesInFlight >= AppendWindow.MaxBytes || !Pacing.IsLong(replicator.RoundTrip))
+        {
+            return false;
+        }
+
+        // A closer estimate of the disk space needs the rows as the entries in flight will leave them. So either all
+        // fit for certain, or they wait and share an entry.
+        var room = (Admission?.MaxCostTogether ?? long.MaxValue) - _costInFlight;
+        foreach (var proposal in _waiting)
+        {
+            room -= proposal.WorstCost;
+            if (room < 0)
+            {
+                return false;
+            }
+        }
+
+        return true;
     }
 
     /// <summary>Removes proposals from the queue, skipping those whose callers have cancelled meanwhile.</summary>
@@ -97,7 +132,12 @@ internal sealed partial class Proposer
             foreach (var proposal in batch.Proposals)
             {
                 proposal.Batch = batch;
+                batch.Bytes += proposal.Transaction.Length;
+                batch.WorstCost += proposal.WorstCost;
             }
+
+            _bytesInFlight += batch.Bytes;
+            _costInFlight += batch.WorstCost;
 
             return batch;
         }

@@ -11,9 +11,10 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <summary>
 /// Batches the leader's transactions into log entries, and completes each caller when its entry is applied. All
 /// transactions that arrive while one entry is in flight share the next one. That gives throughput under load, and an
-/// idle cluster still proposes at once.
+/// idle cluster still proposes at once. If the majority is far away, the next entry does not wait for that commit.
 /// </summary>
 /// <param name="raft">The library's node.</param>
+/// <param name="replicator">Appends and replicates the entries.</param>
 /// <param name="log">The log.</param>
 /// <param name="leaderTerm">The term this node leads in.</param>
 /// <param name="isApplied">Whether all that is committed is applied here.</param>
@@ -27,6 +28,7 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// </remarks>
 internal sealed partial class Proposer(
     RaftNode raft,
+    Replicator replicator,
     IRaftLog log,
     Func<long> leaderTerm,
     Func<bool> isApplied,
@@ -43,8 +45,13 @@ internal sealed partial class Proposer(
     private readonly Queue<PendingProposal> _waiting = new();
     private long _waitingBytes;
 
-    // How many in-flight slots are taken.
+    // How many in-flight slots are taken, and the bytes and the worst-case cost of their batches.
     private int _inFlight;
+    private long _bytesInFlight;
+    private long _costInFlight;
+
+    // Whether a thread is in ProposeWaiting. There is only one, so that the entries keep the order of the queue.
+    private bool _isProposing;
 
     // The term of the last applied entry.
     private long _appliedTerm;
@@ -272,7 +279,7 @@ internal sealed partial class Proposer(
     {
         try
         {
-            while (TryAcquireSlot() is { } next)
+            for (var isProposer = false; TryAcquireSlot(isProposer) is { } next; isProposer = true)
             {
                 // Check the disk space, outside the lock because that may read rows. Admit decides on the first few
                 // proposals, and marks those of them that don't fit as rejected. The others stay queued. TakeBatch
@@ -346,7 +353,7 @@ internal sealed partial class Proposer(
         var started = batch.ProposedAt = time.GetTimestamp();
         try
         {
-            var replication = raft.ReplicateAsync(entry, CancellationToken.None);
+            var replication = replicator.ReplicateAsync(entry);
 
             // The entry has an index as soon as it is in this node's log.
             if (entry.Index > 0)
@@ -425,6 +432,8 @@ internal sealed partial class Proposer(
             lock (_gate)
             {
                 _inFlight--;
+                _bytesInFlight -= batch.Bytes;
+                _costInFlight -= batch.WorstCost;
                 SignalIfDrained();
             }
 

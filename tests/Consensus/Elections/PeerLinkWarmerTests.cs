@@ -21,7 +21,7 @@ public sealed class PeerLinkWarmerTests
             ClusterId = 1,
             ElectionTimeout = TimeSpan.FromMilliseconds(50),
         };
-        var table = Members.Table(options, member => links.GetValueOrDefault(member.Id), () => 1);
+        var table = Members.Table(options, member => links.GetValueOrDefault(member.Id));
         table.Replace(table.BuildFor(ClusterConfiguration.Initial([members[0]])));
         await using var ready = new PeerLinkWarmer(table, options);
         ready.Start();

@@ -28,6 +28,26 @@ public sealed class ForwardingQueueTests : IDisposable
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task Batch_for_a_far_leader_does_not_wait_for_the_frame_before_it()
+    {
+        var (first, frames) = (new TaskCompletionSource<Proposal[]?[]>(), 0);
+        Proposal[]?[] response = [[new Proposal.Overloaded()]];
+        var far = new ScriptedPeer
+        {
+            RoundTrip = TimeSpan.FromMilliseconds(150),
+            OnPropose = _ => ++frames == 1 ? first.Task : Task.FromResult(response),
+        };
+        var queue = new ForwardingQueue(far, 1000);
+        var batch = new ProposalBatch(Transactions: [new byte[1]], Wait: TimeSpan.FromMinutes(1));
+
+        var earlier = queue.ProposeAsync(batch, TestContext.Current.CancellationToken);
+
+        Assert.Same(response[0], await queue.ProposeAsync(batch, TestContext.Current.CancellationToken));
+        first.SetResult(response);
+        Assert.Same(response[0], await earlier);
+    }
+
+    [Fact]
     public async Task Proposals_that_come_during_a_frame_share_the_next_frame()
     {
         var queue = new ForwardingQueue(_leader, 1000);

@@ -29,7 +29,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
     {
         var clock = Stopwatch.StartNew();
         (_members, _nodes, _mode, _random) = (Members.Of(nodes), new CoreNode[nodes], mode, random);
-        (History, Network) = (new History(() => clock.Elapsed), new Network(nodes, Timeout, random));
+        (History, Network) = (new History(() => clock.Elapsed, voters), new Network(nodes, Timeout, random));
         History.Note(Network.ToString());
         var first = ConfigurationAt.Initial(_members[..voters]);
         _folders = [.. _members.Select(_ => (new SimulatedDisk(), true, (string?)null, first))];

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
@@ -10,35 +11,45 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// </summary>
 internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPeerLink
 {
-    private readonly AsyncLock[] _channels =
-    [
-        .. Enumerable.Range(0, (int)PeerChannel.Orders + 1).Select(_ => new AsyncLock()),
-    ];
-
     public int StateVersion => EntryCodec.Format;
 
     public bool AcceptsProposals => false;
 
     public bool SupportsDnsNames => true;
 
+    public bool SupportsStreaming => cluster.Network.Streams;
+
+    public TimeSpan RoundTripOf(PeerChannel channel) => cluster.Network.Delay(from.Number, to) * 2;
+
     public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
         AskAsync(
-            PeerChannel.Entries,
-            other =>
-                other.Core.AppendAsync(
+            async other =>
+            {
+                await DisturbAsync(request.Entries.Sum(entry => entry.Payload.Length));
+                await other.Awake.WaitAsync(other.Ended);
+                other.Ended.ThrowIfCancellationRequested();
+                var reply = await other.Core.AppendAsync(
                     from.Name,
                     request,
                     [.. request.Entries],
                     leaderSupportsRecovery: true,
                     other.Ended
-                ),
+                );
+                if (reply.Term <= request.Term && reply.Recovery != RecoveryStage.TermUnknown)
+                {
+                    var isRejected = reply.Response == (byte)HeartbeatResult.Rejected;
+                    cluster.History.Follows(to, request.Term, isRejected ? 0 : request.PreviousIndex + request.Entries.Count);
+                }
+
+                await DisturbAsync(bytes: 0);
+                return reply;
+            },
             token
         );
 
     public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
     {
         var reply = await AskAsync(
-            PeerChannel.Votes,
             other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended),
             token
         );
@@ -51,10 +62,10 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     }
 
     public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
-        AskAsync(PeerChannel.Questions, other => other.Core.ReadIndexAsync(other.Ended), token);
+        AskAsync(other => other.Core.ReadIndexAsync(other.Ended), token);
 
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
-        AskAsync(PeerChannel.Orders, other => other.Core.Elector.TakeOverAsync(term, other.Ended), token);
+        AskAsync(other => other.Core.Elector.TakeOverAsync(term, other.Ended), token);
 
     public ValueTask PrepareAsync(CancellationToken token) => ValueTask.CompletedTask;
 
@@ -70,12 +81,10 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     public void Dispose() { }
 
     private async ValueTask<T> AskAsync<T>(
-        PeerChannel channel,
         Func<CoreNode, ValueTask<T>> handle,
         CancellationToken token
     )
     {
-        using var turn = await _channels[(int)channel].AcquireAsync(token);
         while (true)
         {
             await from.Awake.WaitAsync(token);
@@ -88,7 +97,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
             // No time passes on a frozen machine, so its request has not timed out when it wakes.
             if (!from.IsFrozen)
             {
-                return exchange.IsCompleted ? await exchange : throw new PeerUnavailableException("no answer in time");
+                return exchange.IsCompleted ? await exchange : throw new PeerUnavailableException("no answer in time", new OperationCanceledException());
             }
         }
     }
@@ -118,12 +127,15 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
         }
     }
 
+    private async Task DisturbAsync(long bytes) =>
+        await Task.Delay(cluster.Network.Disturb(bytes) ?? throw new PeerUnavailableException("broken"));
+
     private async Task TravelAsync(int source, int target, CoreNode sender)
     {
         if (cluster.Network.IsCut(source, target) || !sender.IsUp)
         {
             await Task.Delay(CoreCluster.Timeout * 2);
-            throw new PeerUnavailableException("lost");
+            throw new PeerUnavailableException("lost", new OperationCanceledException());
         }
 
         await Task.Delay(cluster.Network.Delay(source, target) + TimeSpan.FromMilliseconds(1));

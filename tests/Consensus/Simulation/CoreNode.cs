@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
@@ -30,7 +31,7 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
             NullLoggerFactory.Instance
         )
         {
-            Committed = Apply,
+            Committed = OnCommitted,
         };
         Core.Raft.LeaderChanged += (_, leader) =>
         {
@@ -96,7 +97,7 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     public async Task StartAsync()
     {
         await Core.StartAsync(() => IsUp = true, CancellationToken.None);
-        _client = Task.WhenAll(RepeatAsync(WriteAsync), RepeatAsync(ReadAsync));
+        _client = Task.WhenAll(RepeatAsync(WriteAsync), RepeatAsync(WriteAsync), RepeatAsync(ReadAsync), RepeatAsync(ReadAsync));
     }
 
     /// <summary>From now on nothing of it reaches the others or the history.</summary>
@@ -131,17 +132,30 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     {
         if (Leads)
         {
-            await Core.Proposer.ProposeAsync(TestCluster.Put("k", Name), Durability.Quorum, token, deferred: false);
+            // Heartbeats must pass some of the entries.
+            var value = Storage.Log.LastIndex % 8 == 7 ? new string('v', AppendWindow.SmallBytes) : Name;
+            await Core.Proposer.ProposeAsync(TestCluster.Put("k", value), Durability.Quorum, token, deferred: false);
         }
     }
 
     private async Task ReadAsync(CancellationToken token)
     {
-        var before = _history.Committed;
+        var before = _history.BeginRead();
         if (await Core.ReadIndex.ConfirmLeadershipAsync(token) is { } proven && IsUp)
         {
             _history.Read(Number, before, proven.Index);
         }
+    }
+
+    private void OnCommitted()
+    {
+        var index = Core.Progress.Committed;
+        if (IsUp && Storage.Log.TermAt(index) is { } term && term == Core.Persistent.LeaderTerm && Leads)
+        {
+            _history.LeaderCommits(term, index);
+        }
+
+        Apply();
     }
 
     private void Apply()

@@ -4,7 +4,8 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// What the nodes of one run did, held against Raft's promises, and the lines that explain a failure.
 /// </summary>
 /// <param name="clock">The time since the run began.</param>
-internal sealed class History(Func<TimeSpan> clock)
+/// <param name="voters">How many voters the run begins with.</param>
+internal sealed class History(Func<TimeSpan> clock, int voters)
 {
     private const int LinesShown = 120;
 
@@ -12,6 +13,11 @@ internal sealed class History(Func<TimeSpan> clock)
     private readonly Dictionary<long, int> _leaders = [];
     private readonly Dictionary<long, long> _committed = [];
     private readonly List<string> _lines = [];
+
+    // How far each follower has stored each term's leader's log, and the number of its last reply that counts.
+    private readonly Dictionary<(int Node, long Term), long> _stored = [];
+    private readonly Dictionary<int, long> _lastReplies = [];
+    private long _replies;
 
     /// <summary>The first broken promise; null for none.</summary>
     public string? Violation { get; private set; }
@@ -74,12 +80,48 @@ internal sealed class History(Func<TimeSpan> clock)
         }
     }
 
-    /// <summary>Fresh reads.</summary>
+    /// <summary>A follower gives a reply that counts, and has the log up to an index; 0 if it rejects.</summary>
+    public void Follows(int node, long term, long stored)
+    {
+        lock (_gate)
+        {
+            _stored[(node, term)] = Math.Max(stored, _stored.GetValueOrDefault((node, term)));
+            _lastReplies[node] = ++_replies;
+        }
+    }
+
+    /// <summary>A leader commits only what a majority has stored.</summary>
+    public void LeaderCommits(long term, long index)
+    {
+        lock (_gate)
+        {
+            var followers = _stored.Count(stored => stored.Key.Term == term && stored.Value >= index);
+            Require(followers >= voters / 2, $"index {index} of term {term} is committed with {followers} followers");
+        }
+    }
+
+    /// <summary>The moment at which a read begins.</summary>
+    public (long Committed, long Replies) BeginRead()
+    {
+        lock (_gate)
+        {
+            return (Committed, _replies);
+        }
+    }
+
+    /// <summary>Fresh reads, which a majority has confirmed after they began.</summary>
     /// <param name="node">Who answers.</param>
-    /// <param name="before"><see cref="Committed"/> when the read began.</param>
+    /// <param name="began">The result of <see cref="BeginRead"/>.</param>
     /// <param name="index">Its read index.</param>
-    public void Read(int node, long before, long index) =>
-        Require(index >= before, $"{NameOf(node)} reads at index {index}, after {before} was committed");
+    public void Read(int node, (long Committed, long Replies) began, long index)
+    {
+        lock (_gate)
+        {
+            var followers = _lastReplies.Values.Count(reply => reply > began.Replies);
+            Require(followers >= voters / 2, $"{NameOf(node)} reads after the replies of {followers} followers");
+            Require(index >= began.Committed, $"{NameOf(node)} reads at index {index}, after {began.Committed} was committed");
+        }
+    }
 
     /// <summary>The violation with the last lines before it; null for none.</summary>
     public string? Report(int seed)

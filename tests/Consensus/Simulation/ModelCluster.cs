@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Tests.Consensus.Simulation;
 
 /// <summary>
-/// The real election rules of several nodes on one thread, in virtual time. A seed replays a run exactly.
+/// The real rules of elections and appends on one thread, in virtual time. A seed replays a run exactly.
 /// </summary>
 internal sealed class ModelCluster : ISimulatedCluster
 {
@@ -17,7 +17,7 @@ internal sealed class ModelCluster : ISimulatedCluster
 
     private ModelCluster(int nodes, FailoverMode mode, Random random)
     {
-        (Mode, Random, History) = (mode, random, new History(() => Now));
+        (Mode, Random, History) = (mode, random, new History(() => Now, nodes));
         Network = new Network(nodes, Timeout, random);
         History.Note(Network.ToString());
         Names = [.. Enumerable.Range(0, nodes).Select(History.NameOf)];
@@ -77,6 +77,7 @@ internal sealed class ModelCluster : ISimulatedCluster
         var schedule = new Schedule(cluster, nodes, random, bound: 150);
         await schedule.RunFaultsAsync();
         await schedule.HealAsync(all);
+        cluster.Network.IsRough = false;
         await cluster.PassAsync(5);
         await schedule.RequireAsync(() => all.Any(LeadsByRight), () => "no voter of the highest priority leads");
         await cluster.PassAsync(5);
@@ -136,8 +137,11 @@ internal sealed class ModelCluster : ISimulatedCluster
             }
         );
 
-    /// <summary>Sends a request. The answer is null when none comes in time, or the other node is down.</summary>
-    public void Ask<T>(ModelNode from, int to, Func<ModelNode, T?> handle, Action<T?> answered)
+    /// <summary>
+    /// Sends a request. The answer is null when none comes in time, or the other node is down. An append, which has
+    /// <c>bytes</c>, may be disturbed.
+    /// </summary>
+    public void Ask<T>(ModelNode from, int to, Func<ModelNode, T?> handle, Action<T?> answered, int? bytes = null)
         where T : class
     {
         var (target, delay, isOpen) = (_nodes[to], Network.Delay(from.Number, to), true);
@@ -155,21 +159,23 @@ internal sealed class ModelCluster : ISimulatedCluster
         {
             After(delay * 2, from, () => Answer(null));
         }
-        else if (!Network.IsCut(from.Number, to))
+        else if (!Network.IsCut(from.Number, to) && Disturb(bytes) is { } there)
         {
             After(
-                delay,
+                delay + there,
                 target,
                 () =>
                 {
-                    if (handle(target) is { } reply && !Network.IsCut(to, from.Number))
+                    if (handle(target) is { } reply && !Network.IsCut(to, from.Number) && Disturb(bytes is null ? null : 0) is { } back)
                     {
-                        After(delay, from, () => Answer(reply));
+                        After(delay + back, from, () => Answer(reply));
                     }
                 }
             );
         }
     }
+
+    private TimeSpan? Disturb(int? bytes) => bytes is { } length ? Network.Disturb(length) : TimeSpan.Zero;
 
     private void After(TimeSpan delay, Action action) => _events.Enqueue(action, (Now + delay, _order++));
 }

@@ -1,12 +1,14 @@
+using DotNext.Net.Cluster.Consensus.Raft;
+using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
 
 /// <summary>
-/// One process: the real <see cref="ElectionRules"/> and <see cref="HandOverRules"/> around a small model of the
-/// library's vote and rounds, and of the recovery from a lost disk. A leader writes and reads once in each round, and
-/// sends its whole log.
+/// One process: the real <see cref="ElectionRules"/>, <see cref="HandOverRules"/> and <see cref="AppendWindow"/> around
+/// a small model of the library's vote and rounds, and of the recovery from a lost disk. A leader writes and reads once
+/// in each round.
 /// </summary>
 internal sealed class ModelNode : ISimulatedNode
 {
@@ -16,13 +18,18 @@ internal sealed class ModelNode : ISimulatedNode
     private readonly Dictionary<int, (long Term, TimeSpan At, long Match)> _acknowledged = [];
     private readonly TimeSpan _startedAt;
     private readonly List<Action> _held = [];
+    private readonly Queue<PendingRead> _reads = [];
+    private Dictionary<int, AppendWindow> _windows = [];
+    private long _newestRead;
+    private long _firstOwnIndex;
+    private bool _isAlarmSet;
     private long _term;
     private int? _vote;
     private long[] _log;
     private DiskState _disk;
     private int? _lastLeader;
     private TimeSpan? _heardAt;
-    private TimeSpan _provenAt;
+    private PendingRead? _proven;
     private TimeSpan _writesFrom;
     private long _timer;
     private bool _knowsLeader;
@@ -133,19 +140,26 @@ internal sealed class ModelNode : ISimulatedNode
 
     public void HandOver(int heir)
     {
-        var term = _term;
         _writesFrom = Now + ModelCluster.Timeout;
-        _cluster.After(
-            ModelCluster.Timeout / 3,
-            this,
-            () =>
-            {
-                if (Leads && _term == term)
-                {
-                    _cluster.Ask(this, heir, other => other.TakeOver(term), _ => { });
-                }
-            }
-        );
+        OrderOnceCaughtUp(heir, _term);
+    }
+
+    private void OrderOnceCaughtUp(int heir, long term)
+    {
+        if (!Leads || _term != term || Now >= _writesFrom)
+        {
+            return;
+        }
+
+        if (_windows[heir].Match == _log.Length)
+        {
+            // The pause lasts until the election has ended.
+            _writesFrom = Now + ModelCluster.Timeout;
+            _cluster.Ask(this, heir, other => other.TakeOver(term), _ => { });
+            return;
+        }
+
+        _cluster.After(ModelCluster.Timeout / 12, this, () => OrderOnceCaughtUp(heir, term));
     }
 
     private bool Take(Step step)
@@ -168,7 +182,10 @@ internal sealed class ModelNode : ISimulatedNode
                 break;
             case Step.Count count
                 when _isCandidate && count.Term == _term && count.Votes.Length > _cluster.Names.Length / 2:
-                (_isCandidate, Leads, _knowsLeader, _provenAt, _log) = (false, true, true, default, [.. _log, _term]);
+                (_isCandidate, Leads, _knowsLeader, _proven, _log) = (false, true, true, null, [.. _log, _term]);
+                _firstOwnIndex = _log.Length;
+                _windows = Others.ToDictionary(other => other, _ => new AppendWindow(_term, _log.Length, 1 << 20));
+                _reads.Clear();
                 History.Elected(Number, _term);
                 Replicate(_term);
                 break;
@@ -258,9 +275,7 @@ internal sealed class ModelNode : ISimulatedNode
         }
     }
 
-    /// <summary>
-    /// One round of a leader: it commits and confirms its read with a majority, or steps down without one.
-    /// </summary>
+    /// <summary>In each round a leader writes, reads and sends heartbeats, or steps down without a majority.</summary>
     private void Replicate(long term)
     {
         if (!Leads || _term != term)
@@ -268,9 +283,9 @@ internal sealed class ModelNode : ISimulatedNode
             return;
         }
 
-        if (IsHung)
+        if (ReachedByMajority(window => window.OnHeartbeatDue() ? 1 : 0) == 0)
         {
-            _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
+            (Leads, History.HasLostQuorum) = (false, true);
             return;
         }
 
@@ -281,42 +296,19 @@ internal sealed class ModelNode : ISimulatedNode
             HandOver(History.NumberOf(successor));
         }
 
-        _log = Now < _writesFrom ? _log : [.. _log, term];
-        var (log, begun, before) = (_log, _cluster.Now, History.Committed);
-        var (committed, provenAt, agreed, failed, nodes) = (Applied, _provenAt, 1, 0, _cluster.Names.Length);
-        foreach (var follower in Others)
+        _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
+        if (Applied >= _firstOwnIndex && !IsHung)
         {
-            _cluster.Ask(
-                this,
-                follower,
-                other => other.Append(Number, term, log, committed, provenAt),
-                reply =>
-                {
-                    Learn(reply?.Term ?? 0);
-                    if (!Leads || _term != term)
-                    {
-                        return;
-                    }
-
-                    if (reply is { IsYes: true })
-                    {
-                        _acknowledged[follower] = (term, Now, log.Length);
-                    }
-
-                    if (reply is { IsYes: true } && ++agreed == (nodes / 2) + 1)
-                    {
-                        _provenAt = begun;
-                        Commit(log.Length);
-                        History.Read(Number, before, Applied);
-                        _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
-                    }
-                    else if (reply is not { IsYes: true } && ++failed == nodes - (nodes / 2))
-                    {
-                        (Leads, History.HasLostQuorum) = (false, true);
-                    }
-                }
-            );
+            _log = Now < _writesFrom ? _log : [.. _log, term];
+            _reads.Enqueue(new PendingRead(++_newestRead, History.BeginRead(), Applied, _cluster.Now, _log.Length));
         }
+
+        foreach (var window in _windows.Values)
+        {
+            window.Want(_newestRead, Applied);
+        }
+
+        SendAll();
     }
 
     private VoterView ViewOf(int voter)
@@ -326,11 +318,104 @@ internal sealed class ModelNode : ISimulatedNode
         return new(_cluster.Names[voter], _cluster.Priorities[voter], isHealthy, last.Match, voter == _cluster.LowDisk);
     }
 
-    private Reply? Append(int leader, long term, long[] log, long committed, TimeSpan provenAt)
+    private long ReachedByMajority(Func<AppendWindow, long> valueOf) =>
+        _windows.Values.Select(valueOf).ToArray().OrderDescending().ElementAt((_cluster.Names.Length / 2) - 1);
+
+    private void SendAll()
     {
+        if (!Leads || IsHung)
+        {
+            return;
+        }
+
+        foreach (var (follower, window) in _windows)
+        {
+            var streams = _cluster.Network.Streams;
+            var roundTrip = streams ? _cluster.Network.Delay(Number, follower) * 2 : TimeSpan.Zero;
+            var view = new LeaderView(First: 1, _log.Length, Applied, _newestRead, roundTrip, streams, Now);
+            TimeSpan? retryIn;
+            while (window.Plan(view, out retryIn) is { } plan)
+            {
+                // A request has at most 16 entries, and every eighth entry is large.
+                var last = Math.Min(plan.Last, plan.Previous + 16);
+                var bytes = (int)(((last / 8) - (plan.Previous / 8)) * 2 * AppendWindow.SmallBytes);
+                var append = plan with { Last = last, Bytes = bytes };
+                History.Require(window.TrySend(append, view), "a plan is outdated at once");
+                Send(follower, window, append);
+            }
+
+            if (retryIn is { } delay && !_isAlarmSet)
+            {
+                _isAlarmSet = true;
+                _cluster.After(delay, this, OnAlarm);
+            }
+        }
+    }
+
+    private void OnAlarm()
+    {
+        _isAlarmSet = false;
+        SendAll();
+    }
+
+    private void Send(int follower, AppendWindow window, Append append)
+    {
+        var (term, log, proven) = (_term, _log, _proven);
+        _cluster.Ask(
+            this,
+            follower,
+            other => other.Receive(Number, term, log, append, proven),
+            response =>
+            {
+                Learn(response?.Reply.Term ?? 0);
+                if (!Leads || _term != term)
+                {
+                    return;
+                }
+
+                if (response is null)
+                {
+                    window.OnFailure(append, isTimeout: true);
+                }
+                else
+                {
+                    window.OnReply(append, response.Reply, first: 1);
+                    if (window.Match > 0)
+                    {
+                        _acknowledged[follower] = (term, Now, window.Match);
+                    }
+
+                    CountReplies();
+                }
+
+                SendAll();
+            },
+            append.Bytes
+        );
+    }
+
+    private void CountReplies()
+    {
+        var stored = ReachedByMajority(window => window.Match);
+        if (stored > Applied && stored >= _firstOwnIndex && !IsHung)
+        {
+            History.LeaderCommits(_term, stored);
+            Commit(stored);
+        }
+
+        while (_reads.TryPeek(out var read) && read.Number <= ReachedByMajority(window => window.ConfirmedRead))
+        {
+            _proven = _reads.Dequeue();
+            History.Read(Number, read.Began, read.Index);
+        }
+    }
+
+    private AppendResponse? Receive(int leader, long term, long[] log, Append append, PendingRead? proven)
+    {
+        var (previous, last) = ((int)append.Previous, (int)append.Last);
         if (term < _term)
         {
-            return new Reply(_term, false);
+            return new(new AppendReply(_term, _log.Length, (byte)HeartbeatResult.Rejected));
         }
 
         if (IsHung)
@@ -340,17 +425,27 @@ internal sealed class ModelNode : ISimulatedNode
 
         Learn(term);
         (_lastLeader, _heardAt, _knowsLeader, _isCandidate) = (leader, Now, true, false);
-        _log = _log.AsSpan().StartsWith(log) ? _log : log;
-        Commit(committed);
-        var counts = IsWhole;
-
-        // The leader has had a majority without this node since it began anew.
-        if (!IsWhole && provenAt > _startedAt)
+        var fits = previous == 0 || (previous <= _log.Length && _log[previous - 1] == log[previous - 1]);
+        if (fits)
         {
+            _log = _log.AsSpan().StartsWith(log.AsSpan(0, last)) ? _log : log[..last];
+            Commit(Math.Min(append.Committed, last));
+        }
+
+        var counts = IsWhole;
+        if (counts)
+        {
+            History.Follows(Number, term, fits ? last : 0);
+        }
+        else if (fits && proven?.At > _startedAt && last >= proven.LastIndex)
+        {
+            // The leader has had a majority without this node since it began anew, and this is its log of that time.
             (_disk, _vote) = (DiskState.Intact, leader);
         }
 
-        return new Reply(_term, counts);
+        var result = fits ? HeartbeatResult.Replicated : HeartbeatResult.Rejected;
+        var stage = counts ? RecoveryStage.Done : RecoveryStage.TermUnknown;
+        return new(new AppendReply(_term, _log.Length, (byte)result) { Recovery = stage });
     }
 
     private void Commit(long index)
@@ -362,4 +457,8 @@ internal sealed class ModelNode : ISimulatedNode
     }
 
     private sealed record Reply(long Term, bool IsYes);
+
+    private sealed record AppendResponse(AppendReply Reply);
+
+    private sealed record PendingRead(long Number, (long, long) Began, long Index, TimeSpan At, long LastIndex);
 }

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus.Raft;
+
 namespace RaftCluster.Tests.Consensus.Simulation;
 
 /// <summary>The ways between nodes: each pair has its own delay, and each direction can be cut.</summary>
@@ -5,6 +7,8 @@ internal sealed class Network
 {
     private readonly TimeSpan[,] _delays;
     private readonly bool[,] _cuts;
+    private readonly TimeSpan _timeout;
+    private readonly Random _disturbances;
 
     /// <summary>
     /// Draws the delays: near pairs and far ones, up to a round trip of a third of the election timeout.
@@ -17,9 +21,18 @@ internal sealed class Network
             var delay = timeout / (random.Next(2) == 0 ? 100 : 6) * (0.5 + (random.NextDouble() / 2));
             _delays[from, to] = _delays[to, from] = delay;
         }
+
+        (_timeout, _disturbances) = (timeout, new Random(random.Next()));
+        (IsRough, Streams) = (_disturbances.Next(2) == 0, _disturbances.Next(5) > 0);
     }
 
     public int Nodes { get; }
+
+    /// <summary>Whether <see cref="Disturb"/> delays and loses messages.</summary>
+    public bool IsRough { get; set; }
+
+    /// <summary>Whether the nodes speak a protocol with streaming.</summary>
+    public bool Streams { get; }
 
     private IEnumerable<(int From, int To)> Ways =>
         from one in Enumerable.Range(0, Nodes)
@@ -27,6 +40,26 @@ internal sealed class Network
         select (one, other);
 
     public TimeSpan Delay(int from, int to) => _delays[from, to];
+
+    /// <summary>
+    /// Draws what else happens to an append or its reply. On a rough network some come late, and so after later ones,
+    /// and a few are lost.
+    /// </summary>
+    /// <param name="bytes">The bytes of its entries. Large ones take their time on every network.</param>
+    /// <returns>The additional delay; null if it is lost.</returns>
+    public TimeSpan? Disturb(long bytes)
+    {
+        lock (_disturbances)
+        {
+            var transfer = bytes > AppendWindow.SmallBytes ? _timeout / 4 : TimeSpan.Zero;
+            return (IsRough ? _disturbances.Next(200) : int.MaxValue) switch
+            {
+                0 => null,
+                < 20 => transfer + (_timeout * _disturbances.NextDouble()),
+                _ => transfer,
+            };
+        }
+    }
 
     public bool IsCut(int from, int to) => _cuts[from, to];
 

@@ -37,7 +37,7 @@ internal abstract class Follower : IAsyncDisposable
             ElectionTimeout = isLoyal ? TimeSpan.FromHours(1) : TimeSpan.FromMilliseconds(1),
             HeartbeatInterval = TimeSpan.FromMilliseconds(1),
         };
-        var peers = Members.Table(options, _ => null, () => log.Term);
+        var peers = Members.Table(options, _ => null);
         _raft = new RaftNode(
             options,
             peers,

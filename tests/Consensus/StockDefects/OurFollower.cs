@@ -42,7 +42,7 @@ internal sealed class OurFollower : Follower
             Members = [.. members],
             ClusterId = 1,
         };
-        var peers = Members.Table(options, _ => null, () => votes.Term);
+        var peers = Members.Table(options, _ => null);
         return PersistentLog.Create(
             "n1",
             log,

@@ -36,13 +36,10 @@ internal static class Members
     }
 
     /// <summary>The members as n1 calls them: none answers but by the links given.</summary>
-    public static PeerTable Table(ConsensusOptions options, Func<Member, IPeerLink?> linkTo, Func<long> term) =>
+    public static PeerTable Table(ConsensusOptions options, Func<Member, IPeerLink?> linkTo) =>
         new(member => new PeerMember(
             member,
             member == options.Self ? null : linkTo(member) ?? new ScriptedPeer(),
-            term,
-            () => default,
-            options,
             TimeProvider.System
         ));
 }

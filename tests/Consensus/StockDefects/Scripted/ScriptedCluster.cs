@@ -29,7 +29,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     private readonly RaftCore _core;
     private readonly ApplyLoop _applying;
 
-    private ScriptedCluster(int nodes, int chunkBytes, Action<ScriptedCluster, long>? committed)
+    private ScriptedCluster(int nodes, int chunkBytes, Action<ScriptedCluster, long>? committed, int batches = 100)
     {
         _members = Members.Of(nodes);
         _storage = new SimulatedStorage(new SimulatedDisk(), ConfigurationAt.Initial(_members), Stop);
@@ -43,7 +43,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             ElectionTimeout = TimeSpan.FromMinutes(1),
             HeartbeatInterval = TimeSpan.FromMilliseconds(20),
             MaximumChunkBytes = chunkBytes,
-            MaximumBatchesInFlight = 100,
+            MaximumBatchesInFlight = batches,
         };
         Peers = _members.Skip(1).ToDictionary(member => member.Id, _ => new ScriptedPeer());
         _core = new RaftCore(
@@ -122,14 +122,16 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     /// <param name="chunkBytes">The most bytes of entries in one request.</param>
     /// <param name="prepare">Tells the others what to do, before anything happens.</param>
     /// <param name="committed">Called with each new commit index of n1.</param>
+    /// <param name="batches">The most entries in flight to a near majority.</param>
     public static async Task<ScriptedCluster> LeadAsync(
         int nodes,
         int chunkBytes = 1 << 20,
         Action<ScriptedCluster>? prepare = null,
-        Action<ScriptedCluster, long>? committed = null
+        Action<ScriptedCluster, long>? committed = null,
+        int batches = 100
     )
     {
-        var cluster = new ScriptedCluster(nodes, chunkBytes, committed);
+        var cluster = new ScriptedCluster(nodes, chunkBytes, committed, batches);
         prepare?.Invoke(cluster);
         await cluster._core.StartAsync(() => { }, Cancellation);
         await cluster.StandAsync();

@@ -24,6 +24,16 @@ internal sealed class ScriptedPeer : IPeerLink
     /// </summary>
     public bool Votes { get; set; } = true;
 
+    /// <summary>Its distance, as the link reports it. Only a node that has one is streamed to.</summary>
+    public TimeSpan RoundTrip { get; set; }
+
+    public bool SupportsStreaming => RoundTrip > TimeSpan.Zero;
+
+    public TimeSpan RoundTripOf(PeerChannel channel) => RoundTrip;
+
+    /// <summary>A heartbeat that passes the entries is answered at once.</summary>
+    public ValueTask<AppendReply> BypassAsync(AppendRequest heartbeat, CancellationToken token) => new(Take(heartbeat));
+
     /// <summary>How much of the leader's log it has.</summary>
     public long LastIndex
     {

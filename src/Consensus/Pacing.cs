@@ -1,0 +1,97 @@
+using System.Diagnostics;
+
+namespace RaftCluster.Node.Consensus;
+
+/// <summary>
+/// Decides when a message may follow others whose responses are outstanding. On a short link it waits for them, and
+/// carries all that has gathered meanwhile. On a long link that would cost up to a round trip, so messages overlap.
+/// They are spread over the round trip, so that a burst does not use up the limit.
+/// </summary>
+internal static class Pacing
+{
+    /// <summary>The maximum number of messages in flight on a long link.</summary>
+    public const int MaxInFlight = 64;
+
+    /// <summary>This many messages may be in flight without a gap between them.</summary>
+    private const int Burst = 4;
+
+    private const int GapsPerRoundTrip = 16;
+
+    private static readonly TimeSpan _longFrom = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _maxGap = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>Whether messages overlap on a link with this round trip.</summary>
+    public static bool IsLong(TimeSpan roundTrip) => roundTrip >= _longFrom;
+
+    /// <summary>How long the next message must wait: zero for not at all, and null for until a response.</summary>
+    public static TimeSpan? Delay(TimeSpan roundTrip, int inFlight, TimeSpan sinceLastSent)
+    {
+        if (inFlight >= (IsLong(roundTrip) ? MaxInFlight : 1))
+        {
+            return null;
+        }
+
+        var gap = Math.Min(roundTrip.Ticks / GapsPerRoundTrip, _maxGap.Ticks);
+        return TimeSpan.FromTicks(inFlight < Burst ? 0 : Math.Max(0, gap - sinceLastSent.Ticks));
+    }
+}
+
+/// <summary>Counts messages in flight, and applies <see cref="Pacing"/>. The sender's lock guards it.</summary>
+/// <param name="roundTrip">Returns the duration of the sender's calls.</param>
+/// <param name="retry">Called, without the lock, when a message that had to leave a gap may be sent.</param>
+internal sealed class Pacer(Func<TimeSpan> roundTrip, Action retry)
+{
+    private readonly Alarm _alarm = new(retry);
+    private int _inFlight;
+    private long _sentAt;
+
+    /// <summary>Counts a message, unless it must wait for the retry or for the end of another one.</summary>
+    public bool TryStart()
+    {
+        var delay = _inFlight == 0 ? TimeSpan.Zero : Pacing.Delay(roundTrip(), _inFlight, Stopwatch.GetElapsedTime(_sentAt));
+        if (delay != TimeSpan.Zero)
+        {
+            _alarm.Set(delay);
+            return false;
+        }
+
+        _inFlight++;
+        _sentAt = Stopwatch.GetTimestamp();
+        return true;
+    }
+
+    /// <summary>Records that a message has got its response, or has failed.</summary>
+    public void End() => _inFlight--;
+}
+
+/// <summary>Calls an action on the thread pool after a short delay. It is set at most once at a time.</summary>
+internal sealed class Alarm(Action action)
+{
+    private ITimer? _timer;
+    private int _isSet;
+
+    /// <summary>Sets it, unless it is set already or the delay is null.</summary>
+    public void Set(TimeSpan? delay)
+    {
+        if (delay is not { } time || Interlocked.Exchange(ref _isSet, 1) == 1)
+        {
+            return;
+        }
+
+        // The timer outlives the request that sets it first, and must not inherit its trace context.
+        using (ExecutionContext.SuppressFlow())
+        {
+            var never = Timeout.InfiniteTimeSpan;
+            _timer ??= TimeProvider.System.CreateTimer(_ => Ring(), state: null, never, never);
+        }
+
+        // Timers count whole milliseconds.
+        _timer.Change(TimeSpan.FromMilliseconds(Math.Ceiling(time.TotalMilliseconds)), Timeout.InfiniteTimeSpan);
+    }
+
+    private void Ring()
+    {
+        Interlocked.Exchange(ref _isSet, 0);
+        action();
+    }
+}

@@ -1,0 +1,181 @@
+using System.Net.Sockets;
+using System.Text;
+using RaftCluster.Node.Consensus.Telemetry;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>
+/// The calls on one socket. A request is sent without waiting for earlier responses, and the responses have the order
+/// of the requests. So each call reads its own response, after the call before it. Any failure closes the socket and
+/// fails all calls, so that a late response is never mistaken for another request's.
+/// </summary>
+/// <param name="socket">The socket, which this owns.</param>
+/// <param name="time">Measures the silence.</param>
+internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisposable
+{
+    private readonly Lock _gate = new();
+
+    // The sending, and the end, of the newest call. Neither task ever fails.
+    private Task _lastSent = Task.CompletedTask;
+    private Task _lastEnded = Task.CompletedTask;
+    private volatile bool _isClosed;
+
+    // The bytes from _start to _end are received and not yet read. Only the call whose turn it is uses them.
+    private byte[] _buffer = new byte[1024];
+    private int _start;
+    private int _end;
+
+    /// <summary>What the other node said in the handshake.</summary>
+    public Frame.WelcomeBody Welcome { get; set; }
+
+    /// <summary>Whether either end has closed the socket.</summary>
+    public bool IsClosed
+    {
+        get
+        {
+            lock (_gate)
+            {
+                try
+                {
+                    // While a call is in flight, a readable socket may only mean that its response has arrived.
+                    return _isClosed || (_lastEnded.IsCompleted && socket.IsClosedByPeer);
+                }
+                catch (ObjectDisposedException)
+                {
+                    return true;
+                }
+            }
+        }
+    }
+
+    /// <summary>Sends a frame, and reads its response.</summary>
+    /// <param name="frame">The whole frame. It is not used after the call has ended.</param>
+    /// <param name="expected">The kind of the response. A frame of another kind carries an error message.</param>
+    /// <param name="read">Reads the response's body, and must not keep it.</param>
+    /// <param name="silence">How long no byte may arrive, once the earlier calls have ended.</param>
+    /// <param name="token">Cancels the call.</param>
+    /// <exception cref="OperationCanceledException">The other node was silent, or the call was cancelled.</exception>
+    /// <exception cref="UnexpectedFrameException">The response is of another kind.</exception>
+    public async ValueTask<TReply> CallAsync<TReply>(
+        ReadOnlyMemory<byte> frame,
+        FrameKind expected,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan silence,
+        CancellationToken token
+    )
+    {
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task earlier;
+        Task sending;
+        lock (_gate)
+        {
+            (earlier, _lastEnded) = (_lastEnded, ended.Task);
+            sending = _lastSent = SendAfterAsync(_lastSent, frame);
+        }
+
+        try
+        {
+            await earlier.WaitAsync(token).ConfigureAwait(false);
+            if (_isClosed)
+            {
+                throw new IOException("the connection was closed");
+            }
+
+            // Read while the request is still being sent, because the other node reports its progress meanwhile.
+            using var expiry = new TimeLimit(silence, time, token);
+            var (kind, body) = await ReceiveAsync(expiry, silence).ConfigureAwait(false);
+            await sending.WaitAsync(expiry.Token).ConfigureAwait(false);
+            return kind == expected ? read(body) : throw new UnexpectedFrameException(kind, body.ToArray());
+        }
+        catch
+        {
+            Dispose();
+            await sending.ConfigureAwait(false);
+            throw;
+        }
+        finally
+        {
+            ended.SetResult();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _isClosed = true;
+        socket.Dispose();
+    }
+
+    private async Task SendAfterAsync(Task earlier, ReadOnlyMemory<byte> frame)
+    {
+        await earlier.ConfigureAwait(false);
+        try
+        {
+            // Closing the socket ends a send that waits for buffer space.
+            await socket.SendAsync(frame, CancellationToken.None).ConfigureAwait(false);
+            PeerTraffic.Sent.Add(frame.Length);
+        }
+        catch (Exception lost) when (lost is SocketException or IOException or InvalidOperationException)
+        {
+            // The call that reads finds the socket closed.
+            Dispose();
+        }
+    }
+
+    /// <summary>Reads the next response. Its body is a slice of the buffer.</summary>
+    private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(
+        TimeLimit expiry,
+        TimeSpan silence
+    )
+    {
+        // Responses are small, so one read usually gets all of one, and the timer is set only once.
+        for (var hasHeard = false; ; hasHeard = true)
+        {
+            while (TakeFrame() is { } frame)
+            {
+                if (frame.Kind != FrameKind.Receiving)
+                {
+                    return frame;
+                }
+            }
+
+            if (hasHeard)
+            {
+                expiry.CancelAfter(silence);
+            }
+
+            var count = await socket.ReceiveAsync(_buffer.AsMemory(_end), expiry.Token).ConfigureAwait(false);
+            _end += count > 0 ? count : throw new IOException("the connection was closed");
+            PeerTraffic.Received.Add(count);
+        }
+    }
+
+    /// <summary>Takes a complete frame from the buffer. If there is none, it makes room for the rest of one.</summary>
+    private (FrameKind Kind, ReadOnlyMemory<byte> Body)? TakeFrame()
+    {
+        var unread = _buffer.AsMemory(_start.._end);
+        var length = Frame.HeadLength + (unread.Length < Frame.HeadLength ? 0 : Frame.BodyLengthOf(unread.Span));
+        if (unread.Length >= length)
+        {
+            _start += length;
+            return ((FrameKind)unread.Span[Frame.HeadLength - 1], unread[Frame.HeadLength..length]);
+        }
+
+        if (_start > 0 || length > _buffer.Length)
+        {
+            _buffer = length > _buffer.Length ? new byte[length] : _buffer;
+            unread.CopyTo(_buffer);
+            (_start, _end) = (0, unread.Length);
+        }
+
+        return null;
+    }
+}
+
+/// <summary>The other node responded with a rejection or an error. The message is the frame's body as text.</summary>
+internal sealed class UnexpectedFrameException(FrameKind kind, byte[] body) : IOException(Encoding.UTF8.GetString(body))
+{
+    public FrameKind Kind => kind;
+
+    public ReadOnlySpan<byte> Body => body;
+}

@@ -1,0 +1,201 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Diagnostics;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Telemetry;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>A received frame whose body is not parsed yet.</summary>
+internal readonly record struct ReceivedFrame(FrameKind Kind, ReadOnlyMemory<byte> Body);
+
+/// <summary>
+/// The server's end of a connection from another node: reads its frames, and writes the responses in the order of the
+/// requests. One loop calls it.
+/// </summary>
+internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDisposable
+{
+    /// <summary>Appends are joined until they have this many bytes.</summary>
+    private const int MaxJoinedBytes = 1 << 20;
+
+    /// <summary>With this many responses outstanding, no more requests are read.</summary>
+    private const int MaxOutstanding = 2 * Pacing.MaxInFlight;
+
+    private static readonly byte[] _receiving = Frame.Numbers(FrameKind.Receiving);
+
+    private readonly PipeReader _input = connection.Transport.Input;
+
+    // What looking ahead has left: a frame that did not continue the one before, or a read that had to wait.
+    private ReceivedFrame? _nextFrame;
+    private ValueTask<ReadResult>? _nextRead;
+
+    // Completes when the newest response is written.
+    private Task _written = Task.CompletedTask;
+    private int _outstanding;
+
+    /// <summary>How often the caller is told that a long request is arriving; null for never.</summary>
+    public TimeSpan? ReportInterval { private get; set; }
+
+    /// <summary>Called with the term of an append that has arrived in part.</summary>
+    public Action<long>? OnPartialAppend { private get; set; }
+
+    /// <summary>Reads the next frame into a new buffer; null at the end of the connection.</summary>
+    /// <exception cref="InvalidDataException">The data is not a frame, or the frame is incomplete.</exception>
+    public async ValueTask<ReceivedFrame?> ReadAsync()
+    {
+        if (_nextFrame is { } held)
+        {
+            _nextFrame = null;
+            return held;
+        }
+
+        for (var reportedAt = 0L; ; )
+        {
+            var read = await TakeRead().ConfigureAwait(false);
+            var isEmpty = read.Buffer.IsEmpty;
+            if (Consume(read.Buffer) is { } frame)
+            {
+                return frame;
+            }
+
+            if (read.IsCompleted)
+            {
+                return isEmpty ? null : throw new InvalidDataException("the connection ended within a frame");
+            }
+
+            // The caller can't see its bytes arrive, because buffers on the way take them all at once.
+            if (reportedAt == 0)
+            {
+                reportedAt = Stopwatch.GetTimestamp();
+            }
+            else if (Stopwatch.GetElapsedTime(reportedAt) >= ReportInterval)
+            {
+                reportedAt = Stopwatch.GetTimestamp();
+                await RespondAsync(ValueTask.FromResult(_receiving)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Joins an append with those that continue it and have arrived already, so that one sync serves them all.
+    /// Otherwise a leader that sends more often than this disk syncs would build up a queue.
+    /// </summary>
+    /// <returns>The joined request, and how many frames it stands for. Its response is that of each.</returns>
+    public (AppendRequest Request, LogEntry[] Entries, int Frames) JoinAppends(ReadOnlyMemory<byte> first)
+    {
+        var (request, entries) = Frame.ReadAppend(first);
+        var (frames, bytes) = (1, first.Length);
+        while (bytes < MaxJoinedBytes && frames < Pacing.MaxInFlight && ReadIfArrived() is { } frame)
+        {
+            var (next, more) = frame.Kind == FrameKind.Append ? Frame.ReadAppend(frame.Body) : default;
+            if (more is null || !request.IsContinuedBy(next))
+            {
+                _nextFrame = frame;
+                break;
+            }
+
+            entries = [.. entries, .. more];
+            request = request with { Committed = next.Committed, State = next.State, Entries = entries };
+            (frames, bytes) = (frames + 1, bytes + frame.Body.Length);
+        }
+
+        return (request, entries, frames);
+    }
+
+    /// <summary>
+    /// Has a response written when it is ready, after all earlier ones. A response that fails aborts the connection.
+    /// </summary>
+    /// <returns>Completes when the next request may be read, which is usually at once.</returns>
+    public Task RespondAsync(ValueTask<byte[]> response)
+    {
+        var outstanding = Interlocked.Increment(ref _outstanding);
+        _written = WriteAfterAsync(_written, response);
+        return outstanding < MaxOutstanding ? Task.CompletedTask : _written;
+    }
+
+    /// <summary>Waits until the connection is no longer used, and throws the failure of a response.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (_nextRead is { } read)
+        {
+            _input.CancelPendingRead();
+            await ((Task)read.AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await _written.ConfigureAwait(false);
+    }
+
+    private async Task WriteAfterAsync(Task earlier, ValueTask<byte[]> response)
+    {
+        try
+        {
+            var frame = await response.ConfigureAwait(false);
+            await earlier.ConfigureAwait(false);
+            PeerTraffic.Sent.Add(frame.Length);
+            await connection.Transport.Output.WriteAsync(frame).ConfigureAwait(false);
+            Interlocked.Decrement(ref _outstanding);
+        }
+        catch
+        {
+            await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            connection.Abort();
+            throw;
+        }
+    }
+
+    private ValueTask<ReadResult> TakeRead()
+    {
+        var started = _nextRead;
+        _nextRead = null;
+        return started ?? _input.ReadAsync(connection.ConnectionClosed);
+    }
+
+    // PipeReader.TryRead would not do: under TLS it misses what has arrived and is not decrypted yet.
+    private ReceivedFrame? ReadIfArrived()
+    {
+        while (true)
+        {
+            var reading = TakeRead();
+            if (!reading.IsCompletedSuccessfully)
+            {
+                _nextRead = reading;
+                return null;
+            }
+
+            var read = reading.Result;
+            var frame = Consume(read.Buffer);
+            if (frame is not null || read.IsCompleted)
+            {
+                return frame;
+            }
+        }
+    }
+
+    /// <summary>Takes the first frame from the input; null if it is incomplete.</summary>
+    private ReceivedFrame? Consume(ReadOnlySequence<byte> buffer)
+    {
+        // The head, and the term with which an append begins.
+        Span<byte> start = stackalloc byte[Frame.HeadLength + sizeof(long)];
+        buffer.Slice(0, Math.Min(start.Length, buffer.Length)).CopyTo(start);
+        var kind = (FrameKind)start[Frame.HeadLength - 1];
+        var length = buffer.Length < Frame.HeadLength ? 0 : Frame.BodyLengthOf(start);
+        if (buffer.Length < Frame.HeadLength + length)
+        {
+            if (kind == FrameKind.Append && buffer.Length >= start.Length)
+            {
+                OnPartialAppend?.Invoke(BinaryPrimitives.ReadInt64LittleEndian(start[Frame.HeadLength..]));
+            }
+
+            _input.AdvanceTo(buffer.Start, buffer.End);
+            return null;
+        }
+
+        var body = GC.AllocateUninitializedArray<byte>(length);
+        buffer.Slice(Frame.HeadLength, length).CopyTo(body);
+        _input.AdvanceTo(buffer.GetPosition(Frame.HeadLength + length));
+        PeerTraffic.Received.Add(Frame.HeadLength + length);
+        return new ReceivedFrame(kind, body);
+    }
+}

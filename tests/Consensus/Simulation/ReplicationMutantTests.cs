@@ -1,0 +1,44 @@
+#if CHAOS
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>Both simulations catch each of these mutants. It runs alone: a mutant changes all nodes.</summary>
+[CollectionDefinition(nameof(ReplicationMutantTests), DisableParallelization = true)]
+[Collection(nameof(ReplicationMutantTests))]
+public sealed class ReplicationMutantTests
+{
+    public static TheoryData<string> Mutants => [.. ReplicationMutants.All];
+
+    [Theory]
+    [MemberData(nameof(Mutants))]
+    public Task Model_breaks_a_promise_with_the_mutant(string mutant) => CatchAsync(mutant, ModelCluster.RunAsync);
+
+    [Theory]
+    [MemberData(nameof(Mutants))]
+    public Task Real_cores_break_a_promise_with_the_mutant(string mutant) => CatchAsync(mutant, CoreCluster.RunAsync);
+
+    private static async Task CatchAsync(string mutant, Func<int, Task<History>> run)
+    {
+        Mutant.Begin(mutant, Mutant.LocalClock);
+        try
+        {
+            foreach (var seeds in Enumerable.Range(1, 96).Chunk(8))
+            {
+                var histories = await Task.WhenAll(seeds.Select(run));
+                if (Array.FindIndex(histories, history => history.Violation is not null) is >= 0 and var at)
+                {
+                    TestContext.Current.TestOutputHelper!.WriteLine($"{mutant}, seed {seeds[at]}: {histories[at].Violation}");
+                    return;
+                }
+            }
+
+            Assert.Fail($"{mutant} survives");
+        }
+        finally
+        {
+            Mutant.Begin(name: null, Mutant.LocalClock);
+        }
+    }
+}
+#endif

@@ -1,0 +1,226 @@
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
+
+namespace RaftCluster.Tests.Consensus;
+
+/// <summary>Real connections that carry bytes slowly, or hold the responses back.</summary>
+public sealed class SlowLinkTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact, Long]
+    public async Task Entry_that_takes_several_timeouts_to_arrive_is_committed()
+    {
+        await using var cluster = TestCluster.Make(2);
+        var sentBytes = 0;
+        await using var relay = new Relay(
+            cluster.Members[1],
+            (_, isRequest, bytes) =>
+            {
+                // The entry below takes 3 s, and a call may be silent for 1 s.
+                Interlocked.Add(ref sentBytes, isRequest ? bytes : 0);
+                return Task.Delay(TimeSpan.FromSeconds(3) * bytes / (1 << 20), TestClock.Current, Cancellation);
+            }
+        );
+        var leader = await StartAsync(cluster, relay, one => one with { ElectionTimeout = TimeSpan.FromMilliseconds(500) });
+        var term = cluster.Votes("n1").Term;
+
+        var write = await leader.ProposeAsync(RandomPut(0, 1 << 20), Durability.Quorum, Cancellation);
+
+        Assert.Equal(term, Assert.IsType<Proposal.Done>(write).Term);
+        Assert.Equal(term, cluster.Votes("n2").Term);
+        Assert.InRange(sentBytes, 1 << 20, 3 << 19);
+    }
+
+    [Fact, Long]
+    public async Task Snapshot_flows_while_the_replies_to_its_chunks_are_held_back()
+    {
+        await using var cluster = TestCluster.Make(3);
+        var sentBytes = 0;
+        var hasFlowed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var relay = new Relay(
+            cluster.Members[2],
+            (channel, isRequest, bytes) =>
+            {
+                var sent = Interlocked.Add(ref sentBytes, channel == PeerChannel.Snapshots && isRequest ? bytes : 0);
+                if (sent > 2 << 20)
+                {
+                    hasFlowed.TrySetResult();
+                }
+
+                var answersChunk = channel == PeerChannel.Snapshots && !isRequest && sent > 64 << 10;
+                return answersChunk ? hasFlowed.Task.WaitAsync(Cancellation) : Task.CompletedTask;
+            }
+        );
+        var measures = new ConsensusMeasures();
+        var leader = await StartAsync(
+            cluster,
+            relay,
+            one => one with { SnapshotBytes = 1 << 20, RetainedLogBytes = 0, Measures = measures }
+        );
+        await cluster.StopAsync("n3");
+        for (var at = 0; at < 24; at++)
+        {
+            Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(at, 256 << 10), Durability.Quorum, Cancellation));
+        }
+
+        await Eventually.HoldsAsync("the log is cut", () => leader.Status.FirstIndex > 16);
+
+        await cluster.StartAsync("n3");
+
+        await cluster["n3"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
+        Assert.True(hasFlowed.Task.IsCompleted);
+        Assert.Equal(0, measures.SnapshotsInterrupted.Count);
+    }
+
+    [Fact]
+    public async Task Appends_that_have_arrived_are_joined_up_to_a_gap()
+    {
+        var (requests, served) = Serve(new Pipe());
+        await using var _ = served;
+        foreach (var previous in (long[])[0, 1, 2, 7])
+        {
+            LogEntry[] entries = [new(previous + 1, 3, LogEntryKind.Empty, default)];
+            var request = new AppendRequest(3, previous, previous == 0 ? 0 : 3, Committed: previous, default, entries);
+            var frame = new byte[Frame.AppendLength(request)];
+            Frame.WriteAppend(frame, request);
+            await requests.WriteAsync(frame, Cancellation);
+        }
+
+        var joined = served.JoinAppends((await served.ReadAsync())!.Value.Body);
+        var rest = served.JoinAppends((await served.ReadAsync())!.Value.Body);
+
+        Assert.Equal([1, 2, 3], joined.Entries.Select(entry => entry.Index));
+        Assert.Equal((3, 0L, 2L), (joined.Frames, joined.Request.PreviousIndex, joined.Request.Committed));
+        Assert.Equal((1, 7L), (rest.Frames, rest.Request.PreviousIndex));
+    }
+
+    [Fact]
+    public async Task Responses_keep_the_order_of_their_requests()
+    {
+        var responses = new Pipe();
+        var (_, served) = Serve(responses);
+        var first = new TaskCompletionSource<byte[]>();
+
+        await served.RespondAsync(new(first.Task));
+        await served.RespondAsync(ValueTask.FromResult<byte[]>([2]));
+        first.SetResult([1]);
+        await served.DisposeAsync();
+
+        var written = await responses.Reader.ReadAsync(Cancellation);
+        Assert.Equal([1, 2], written.Buffer.First.ToArray());
+    }
+
+    private static (PipeWriter Requests, ServedConnection Served) Serve(Pipe responses)
+    {
+        var requests = new Pipe();
+        var connection = new DefaultConnectionContext { Transport = new Duplex(requests.Reader, responses.Writer) };
+        return (requests.Writer, new ServedConnection(connection));
+    }
+
+    private static async Task<ConsensusNode> StartAsync(
+        TestCluster cluster,
+        Relay relay,
+        Func<ConsensusOptions, ConsensusOptions> tune
+    )
+    {
+        cluster.Tune = options => tune(options) with { Failover = FailoverMode.Manual, Route = relay.Route };
+        foreach (var member in cluster.Members)
+        {
+            await cluster.StartAsync(member.Id);
+        }
+
+        await cluster.ElectFirstAsync("n1", Cancellation);
+        return cluster["n1"];
+    }
+
+    private static byte[] RandomPut(int key, int length)
+    {
+        var value = new byte[length];
+        new Random(key).NextBytes(value);
+        return EntryCodec.EncodeTransaction(new Command.Put("kv", BitConverter.GetBytes(key), value, null, Precondition.None));
+    }
+
+    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+
+    /// <summary>The way to one node. Each piece waits for <c>pass</c>, with its channel, way and length.</summary>
+    private sealed class Relay : IAsyncDisposable
+    {
+        // The channel's place in a hello, after the magic, the protocol and the cluster id.
+        private const int ChannelAt = Frame.HeadLength + 14;
+
+        private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+        private readonly CancellationTokenSource _end = new();
+        private readonly Func<PeerChannel, bool, int, Task> _pass;
+        private readonly Member _to;
+        private readonly Task _accepting;
+
+        public Relay(Member to, Func<PeerChannel, bool, int, Task> pass)
+        {
+            (_to, _pass) = (to, pass);
+            _listener.Start();
+            _accepting = AcceptAsync();
+        }
+
+        public PeerAddress Route(Member member) =>
+            member.Id == _to.Id ? (IPEndPoint)_listener.LocalEndpoint : member.Peer;
+
+        public async ValueTask DisposeAsync()
+        {
+            await _end.CancelAsync();
+            await _accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _listener.Dispose();
+            _end.Dispose();
+        }
+
+        private async Task AcceptAsync()
+        {
+            var serving = new List<Task>();
+            try
+            {
+                while (true)
+                {
+                    serving.Add(ServeAsync(await _listener.AcceptTcpClientAsync(_end.Token)));
+                }
+            }
+            finally
+            {
+                await Task.WhenAll(serving);
+            }
+        }
+
+        private async Task ServeAsync(TcpClient caller)
+        {
+            using var near = caller;
+            using var far = new TcpClient { NoDelay = true };
+            near.NoDelay = true;
+            await far.Client.ConnectAsync(_to.Peer.ToEndPoint(), _end.Token);
+            var hello = new byte[ChannelAt + 1];
+            await near.GetStream().ReadExactlyAsync(hello, _end.Token);
+            await far.GetStream().WriteAsync(hello, _end.Token);
+            Task[] ways = [PassAsync(near.GetStream(), far.GetStream(), true), PassAsync(far.GetStream(), near.GetStream(), false)];
+            await Task.WhenAny(ways);
+            near.Close();
+            far.Close();
+            await Task.WhenAll(ways);
+
+            async Task PassAsync(Stream from, Stream to, bool isRequest)
+            {
+                var buffer = new byte[16 << 10];
+                while (await from.ReadAsync(buffer, _end.Token) is > 0 and var count)
+                {
+                    await _pass((PeerChannel)hello[ChannelAt], isRequest, count).WaitAsync(_end.Token);
+                    await to.WriteAsync(buffer.AsMemory(0, count), _end.Token);
+                }
+            }
+        }
+    }
+}
