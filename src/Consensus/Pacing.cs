@@ -48,7 +48,8 @@ internal sealed class Pacer(Func<TimeSpan> roundTrip, Action retry)
     /// <summary>Counts a message, unless it must wait for the retry or for the end of another one.</summary>
     public bool TryStart()
     {
-        var delay = _inFlight == 0 ? TimeSpan.Zero : Pacing.Delay(roundTrip(), _inFlight, Stopwatch.GetElapsedTime(_sentAt));
+        var delay =
+            _inFlight == 0 ? TimeSpan.Zero : Pacing.Delay(roundTrip(), _inFlight, Stopwatch.GetElapsedTime(_sentAt));
         if (delay != TimeSpan.Zero)
         {
             _alarm.Set(delay);

@@ -26,7 +26,10 @@ public sealed class ReplicationTests
 
         var writes = Write(cluster, 10);
 
-        await Eventually.HoldsAsync("all arrive", () => cluster.Peers.Values.All(peer => peer.LastIndex == before + 10));
+        await Eventually.HoldsAsync(
+            "all arrive",
+            () => cluster.Peers.Values.All(peer => peer.LastIndex == before + 10)
+        );
         Assert.Equal(before, cluster.Progress.Committed);
         replies.SetResult();
         var indexes = (await writes).Select(write => Assert.IsType<Proposal.Done>(write).Index - before);
@@ -175,7 +178,9 @@ public sealed class ReplicationTests
         var (window, view) = Streaming(last: 1);
         var sent = 0;
 
-        while (Send(window, view with { Last = 2 + sent, Now = TimeSpan.FromSeconds(sent) }, bytes: 1 << 20) is not null)
+        while (
+            Send(window, view with { Last = 2 + sent, Now = TimeSpan.FromSeconds(sent) }, bytes: 1 << 20) is not null
+        )
         {
             sent++;
         }
@@ -219,7 +224,11 @@ public sealed class ReplicationTests
         Task.WhenAll(
             Enumerable
                 .Range(0, count)
-                .Select(at => cluster.Proposer.ProposeAsync(TestCluster.Put($"{at}", "1"), Durability.Quorum, Cancellation).AsTask())
+                .Select(at =>
+                    cluster
+                        .Proposer.ProposeAsync(TestCluster.Put($"{at}", "1"), Durability.Quorum, Cancellation)
+                        .AsTask()
+                )
         );
 
     /// <summary>A window to a far member that has accepted entry 1, and a leader with a longer log.</summary>

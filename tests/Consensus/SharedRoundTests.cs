@@ -11,11 +11,14 @@ public sealed class SharedRoundTests
     {
         var rounds = new Queue<TaskCompletionSource<long?>>([new(), new()]);
         var begun = 0;
-        var shared = new SharedRound(() =>
-        {
-            begun++;
-            return rounds.Peek().Task;
-        }, () => TimeSpan.Zero);
+        var shared = new SharedRound(
+            () =>
+            {
+                begun++;
+                return rounds.Peek().Task;
+            },
+            () => TimeSpan.Zero
+        );
 
         var first = shared.JoinAsync(Cancellation);
         var later = Enumerable.Range(0, 5).Select(_ => shared.JoinAsync(Cancellation)).ToArray();

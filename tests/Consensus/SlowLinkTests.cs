@@ -30,7 +30,11 @@ public sealed class SlowLinkTests
                 return Task.Delay(TimeSpan.FromSeconds(3) * bytes / (1 << 20), TestClock.Current, Cancellation);
             }
         );
-        var leader = await StartAsync(cluster, relay, one => one with { ElectionTimeout = TimeSpan.FromMilliseconds(500) });
+        var leader = await StartAsync(
+            cluster,
+            relay,
+            one => one with { ElectionTimeout = TimeSpan.FromMilliseconds(500) }
+        );
         var term = cluster.Votes("n1").Term;
 
         var write = await leader.ProposeAsync(RandomPut(0, 1 << 20), Durability.Quorum, Cancellation);
@@ -69,7 +73,9 @@ public sealed class SlowLinkTests
         await cluster.StopAsync("n3");
         for (var at = 0; at < 24; at++)
         {
-            Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(at, 256 << 10), Durability.Quorum, Cancellation));
+            Assert.IsType<Proposal.Done>(
+                await leader.ProposeAsync(RandomPut(at, 256 << 10), Durability.Quorum, Cancellation)
+            );
         }
 
         await Eventually.HoldsAsync("the log is cut", () => leader.Status.FirstIndex > 16);
@@ -146,7 +152,9 @@ public sealed class SlowLinkTests
     {
         var value = new byte[length];
         new Random(key).NextBytes(value);
-        return EntryCodec.EncodeTransaction(new Command.Put("kv", BitConverter.GetBytes(key), value, null, Precondition.None));
+        return EntryCodec.EncodeTransaction(
+            new Command.Put("kv", BitConverter.GetBytes(key), value, null, Precondition.None)
+        );
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
@@ -206,7 +214,11 @@ public sealed class SlowLinkTests
             var hello = new byte[ChannelAt + 1];
             await near.GetStream().ReadExactlyAsync(hello, _end.Token);
             await far.GetStream().WriteAsync(hello, _end.Token);
-            Task[] ways = [PassAsync(near.GetStream(), far.GetStream(), true), PassAsync(far.GetStream(), near.GetStream(), false)];
+            Task[] ways =
+            [
+                PassAsync(near.GetStream(), far.GetStream(), true),
+                PassAsync(far.GetStream(), near.GetStream(), false),
+            ];
             await Task.WhenAny(ways);
             near.Close();
             far.Close();

@@ -93,7 +93,17 @@ internal sealed partial class RaftCore : IAsyncDisposable
             raft,
             persistent,
             (term, ended) =>
-                new Leadership(term, () => votes.Term, () => states.Current, log, progress, quorum, peers, options, ended)
+                new Leadership(
+                    term,
+                    () => votes.Term,
+                    () => states.Current,
+                    log,
+                    progress,
+                    quorum,
+                    peers,
+                    options,
+                    ended
+                )
         );
         LeaderIndex = new LeaderReadIndex(raft, replicator, progress);
         var followerIndex = new FollowerReadIndex(peers, knownLeader.Watch.Replacement);

@@ -122,7 +122,14 @@ internal sealed class AppendStream
                 }
             }
 
-            var request = new AppendRequest(Term, append.Previous, previousTerm!.Value, append.Committed, _leader.State, entries);
+            var request = new AppendRequest(
+                Term,
+                append.Previous,
+                previousTerm!.Value,
+                append.Committed,
+                _leader.State,
+                entries
+            );
             BackgroundTasks.Forget("replication", OnFailure.EndNode, ExchangeAsync(append, request));
         }
     }

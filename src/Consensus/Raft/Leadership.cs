@@ -152,7 +152,9 @@ internal sealed class Leadership(
         CompleteReads();
         if (nearest is not null)
         {
-            await ((Task)confirmed.Task).WaitAsync(_nearestLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)confirmed.Task)
+                .WaitAsync(_nearestLimit)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!confirmed.Task.IsCompleted)
             {
                 Ask(only: null);
@@ -266,7 +268,11 @@ internal sealed class Leadership(
             foreach (var voter in others)
             {
                 var trip = voter.Link!.RoundTripOf(PeerChannel.Entries);
-                if (trip <= nearest && voter.StreamIn(term) is { IsIdle: true } && Array.IndexOf(chosen, voter, 0, at) < 0)
+                if (
+                    trip <= nearest
+                    && voter.StreamIn(term) is { IsIdle: true }
+                    && Array.IndexOf(chosen, voter, 0, at) < 0
+                )
                 {
                     (chosen[at], nearest) = (voter, trip);
                 }

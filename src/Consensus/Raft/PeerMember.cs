@@ -218,7 +218,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         var status = new ReplicationStatus { Result = HeartbeatResult.Replicated, LastIndex = prevLogIndex };
         return !_remote || OnRound?.Invoke(this) == true
             ? Task.FromResult(new Result<ReplicationStatus> { Term = term, Value = status })
-            : Task.FromException<Result<ReplicationStatus>>(new MemberUnavailableException(this, "it does not respond"));
+            : Task.FromException<Result<ReplicationStatus>>(
+                new MemberUnavailableException(this, "it does not respond")
+            );
     }
 
     Task<Result<HeartbeatResult>> IRaftClusterMember.InstallSnapshotAsync(

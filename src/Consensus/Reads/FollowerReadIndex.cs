@@ -41,7 +41,13 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     }
 
     private SharedRound AddRound(IPeerLink link, Member leader) =>
-        _rounds.GetValue(link, _ => new SharedRound(() => GetIndexAsync(link, replacement.WhenReplaced(leader)), () => link.PacingOf(PeerChannel.Questions)));
+        _rounds.GetValue(
+            link,
+            _ => new SharedRound(
+                () => GetIndexAsync(link, replacement.WhenReplaced(leader)),
+                () => link.PacingOf(PeerChannel.Questions)
+            )
+        );
 
     /// <summary>
     /// Runs one shared request. No single caller may cancel it, but it ends with null when another leader is known.

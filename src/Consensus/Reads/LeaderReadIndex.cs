@@ -15,11 +15,7 @@ internal sealed class LeaderReadIndex(RaftNode raft, Replicator replicator, Comm
     public Task<long?> GetAsync(CancellationToken cancellation) => Rounds.JoinAsync(cancellation);
 
     private SharedRound Rounds =>
-        _rounds
-        ?? LazyInitializer.EnsureInitialized(
-            ref _rounds,
-            () => new(RoundAsync, () => replicator.RoundTrip)
-        );
+        _rounds ?? LazyInitializer.EnsureInitialized(ref _rounds, () => new(RoundAsync, () => replicator.RoundTrip));
 
     private async Task<long?> RoundAsync()
     {

@@ -238,7 +238,11 @@ internal sealed partial class SnapshotSender(
         var inFlight = new Queue<(Task<SnapshotReply> Reply, int Length)>();
         try
         {
-            for (var offset = requested.Offset; fileNumber < manifest.Files.Length; (fileNumber, offset) = (fileNumber + 1, 0))
+            for (
+                var offset = requested.Offset;
+                fileNumber < manifest.Files.Length;
+                (fileNumber, offset) = (fileNumber + 1, 0)
+            )
             {
                 var (name, fileLength) = manifest.Files[fileNumber];
                 using var file = File.OpenHandle(Path.Combine(copy.Folder, name));
@@ -273,7 +277,11 @@ internal sealed partial class SnapshotSender(
             {
                 requested = await inFlight.Dequeue().Reply.ConfigureAwait(false);
                 measures.SnapshotBytesSent.Add(oldest.Length);
-                Progress = new SnapshotProgress(manifest.Position.Index, BytesReceived(manifest, requested), manifest.Bytes);
+                Progress = new SnapshotProgress(
+                    manifest.Position.Index,
+                    BytesReceived(manifest, requested),
+                    manifest.Bytes
+                );
             }
         }
     }

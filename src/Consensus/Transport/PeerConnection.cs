@@ -283,7 +283,8 @@ internal sealed partial class PeerConnection(
     private PeerUnavailableException ReportRejection(UnexpectedFrameException frame)
     {
         // If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
-        var (removedBy, rejection) = frame.Kind == FrameKind.Removed ? Frame.ReadRemoved(frame.Body) : (0, frame.Message);
+        var (removedBy, rejection) =
+            frame.Kind == FrameKind.Removed ? Frame.ReadRemoved(frame.Body) : (0, frame.Message);
 
         // Log each reason once, unless it is transient: the other node is starting or stopping.
         if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))

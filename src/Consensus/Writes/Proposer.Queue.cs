@@ -61,7 +61,11 @@ internal sealed partial class Proposer
     /// <summary>Whether the waiting proposals need not wait for the entries in flight. Called under the lock.</summary>
     private bool MayOverlap()
     {
-        if (_inFlight >= MaxEntriesOnLongLink || _bytesInFlight >= AppendWindow.MaxBytes || !Pacing.IsLong(replicator.RoundTrip))
+        if (
+            _inFlight >= MaxEntriesOnLongLink
+            || _bytesInFlight >= AppendWindow.MaxBytes
+            || !Pacing.IsLong(replicator.RoundTrip)
+        )
         {
             return false;
         }

@@ -31,7 +31,10 @@ public sealed class ForwardingQueueTests : IDisposable
     public async Task Batch_for_a_far_leader_does_not_wait_for_the_frame_before_it()
     {
         var (first, frames) = (new TaskCompletionSource<Proposal[]?[]>(), 0);
-        Proposal[]?[] response = [[new Proposal.Overloaded()]];
+        Proposal[]?[] response =
+        [
+            [new Proposal.Overloaded()],
+        ];
         var far = new ScriptedPeer
         {
             RoundTrip = TimeSpan.FromMilliseconds(150),

@@ -38,7 +38,11 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
                 if (reply.Term <= request.Term && reply.Recovery != RecoveryStage.TermUnknown)
                 {
                     var isRejected = reply.Response == (byte)HeartbeatResult.Rejected;
-                    cluster.History.Follows(to, request.Term, isRejected ? 0 : request.PreviousIndex + request.Entries.Count);
+                    cluster.History.Follows(
+                        to,
+                        request.Term,
+                        isRejected ? 0 : request.PreviousIndex + request.Entries.Count
+                    );
                 }
 
                 await DisturbAsync(bytes: 0);
@@ -49,10 +53,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
 
     public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
     {
-        var reply = await AskAsync(
-            other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended),
-            token
-        );
+        var reply = await AskAsync(other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended), token);
         if (request.Kind != VoteKind.PreVote)
         {
             cluster.History.Note($"{from.Name} asks {History.NameOf(to)}: {request}, {reply}");
@@ -80,10 +81,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
 
     public void Dispose() { }
 
-    private async ValueTask<T> AskAsync<T>(
-        Func<CoreNode, ValueTask<T>> handle,
-        CancellationToken token
-    )
+    private async ValueTask<T> AskAsync<T>(Func<CoreNode, ValueTask<T>> handle, CancellationToken token)
     {
         while (true)
         {
@@ -97,7 +95,9 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
             // No time passes on a frozen machine, so its request has not timed out when it wakes.
             if (!from.IsFrozen)
             {
-                return exchange.IsCompleted ? await exchange : throw new PeerUnavailableException("no answer in time", new OperationCanceledException());
+                return exchange.IsCompleted
+                    ? await exchange
+                    : throw new PeerUnavailableException("no answer in time", new OperationCanceledException());
             }
         }
     }

@@ -97,7 +97,12 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     public async Task StartAsync()
     {
         await Core.StartAsync(() => IsUp = true, CancellationToken.None);
-        _client = Task.WhenAll(RepeatAsync(WriteAsync), RepeatAsync(WriteAsync), RepeatAsync(ReadAsync), RepeatAsync(ReadAsync));
+        _client = Task.WhenAll(
+            RepeatAsync(WriteAsync),
+            RepeatAsync(WriteAsync),
+            RepeatAsync(ReadAsync),
+            RepeatAsync(ReadAsync)
+        );
     }
 
     /// <summary>From now on nothing of it reaches the others or the history.</summary>

@@ -119,7 +119,10 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
         {
             var followers = _lastReplies.Values.Count(reply => reply > began.Replies);
             Require(followers >= voters / 2, $"{NameOf(node)} reads after the replies of {followers} followers");
-            Require(index >= began.Committed, $"{NameOf(node)} reads at index {index}, after {began.Committed} was committed");
+            Require(
+                index >= began.Committed,
+                $"{NameOf(node)} reads at index {index}, after {began.Committed} was committed"
+            );
         }
     }
 

@@ -166,7 +166,11 @@ internal sealed class ModelCluster : ISimulatedCluster
                 target,
                 () =>
                 {
-                    if (handle(target) is { } reply && !Network.IsCut(to, from.Number) && Disturb(bytes is null ? null : 0) is { } back)
+                    if (
+                        handle(target) is { } reply
+                        && !Network.IsCut(to, from.Number)
+                        && Disturb(bytes is null ? null : 0) is { } back
+                    )
                     {
                         After(delay + back, from, () => Answer(reply));
                     }

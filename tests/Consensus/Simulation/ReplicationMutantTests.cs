@@ -28,7 +28,9 @@ public sealed class ReplicationMutantTests
                 var histories = await Task.WhenAll(seeds.Select(run));
                 if (Array.FindIndex(histories, history => history.Violation is not null) is >= 0 and var at)
                 {
-                    TestContext.Current.TestOutputHelper!.WriteLine($"{mutant}, seed {seeds[at]}: {histories[at].Violation}");
+                    TestContext.Current.TestOutputHelper!.WriteLine(
+                        $"{mutant}, seed {seeds[at]}: {histories[at].Violation}"
+                    );
                     return;
                 }
             }

@@ -38,17 +38,19 @@ internal sealed class ReplicaPeers(
     /// If false, the returned record is cut to one byte. That saves memory for a caller that only needs to know whether
     /// the replica has a different record, not what it is.
     /// </param>
+    /// <param name="isUrgent">If false, the request waits a moment for others to share its frame.</param>
     /// <returns>The response; null when none came.</returns>
     public Task<ReplicaResponse?> RequestAsync(
         string node,
         in ReplicaRequest request,
         PeerChannel channel = PeerChannel.CopyComparisons,
-        bool keepsRecord = true
+        bool keepsRecord = true,
+        bool isUrgent = true
     )
     {
         var waiter = new Waiter(keepsRecord);
         // The index only tells a waiter for several replicas which one has responded, so any will do here.
-        QueueTo(node, channel).Submit(request, waiter, replicaIndex: 0);
+        QueueTo(node, channel).Submit(request, waiter, replicaIndex: 0, isUrgent);
         return waiter.Task;
     }
 
@@ -61,17 +63,23 @@ internal sealed class ReplicaPeers(
     /// If false, each returned record is cut to one byte, as in <see cref="RequestAsync"/>. A page of short local rows
     /// could otherwise fetch any amount of long records.
     /// </param>
+    /// <param name="isUrgent">If false, the requests wait a moment for others to share their frame.</param>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<ReplicaResponse[]?> RequestAllAsync(
         string node,
         IEnumerable<ReplicaRequest> requests,
         CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
-        bool keepsRecords = true
+        bool keepsRecords = true,
+        bool isUrgent = true
     )
     {
+        // Only the last request starts the frame. Otherwise the first would travel alone, and cost a round trip.
+        var all = requests.ToList();
         var responses = await Task.WhenAll(
-                requests.Select(request => RequestAsync(node, request, channel, keepsRecords))
+                all.Select(
+                    (request, at) => RequestAsync(node, request, channel, keepsRecords, isUrgent && at == all.Count - 1)
+                )
             )
             .WaitAsync(stop)
             .ConfigureAwait(false);

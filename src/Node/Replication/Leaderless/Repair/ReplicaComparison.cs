@@ -45,33 +45,15 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
-        if (!await FinishPendingWritesAsync(partition, stop).ConfigureAwait(false))
+        if (!await FinishPendingWritesAsync(partition, stop).ConfigureAwait(false) || MustStop(partition, SetVersion))
         {
             return _total;
         }
 
-        for (var remaining = StorageKeyRange.Of(partition); !remaining.IsEmpty; )
+        for (var next = BeginPage(replica, StorageKeyRange.Of(partition), isUrgent: true, stop); next is not null; )
         {
-            if (MustStop(partition, SetVersion))
-            {
-                return _total;
-            }
-
-            // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows.
-            // If a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row
-            // by that old generation.
-            var generation = services.Gossip.State.Generation;
-            if (!FetchesUnknownRows)
-            {
-                remaining = SkipToNextLocalRow(replica, remaining);
-                if (remaining.IsEmpty)
-                {
-                    break;
-                }
-            }
-
-            var page = ReplicaPage.Read(replica, remaining);
-            if (await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false) is not [var response])
+            var (remaining, page, generation, comparing) = next;
+            if (await comparing.ConfigureAwait(false) is not [var response] || MustStop(partition, SetVersion))
             {
                 return _total;
             }
@@ -84,6 +66,10 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
             }
 
+            // The next page's comparison shares the frame that fetches these rows, so a page costs one round trip.
+            var rest = remaining.After(covered.Range);
+            next = differing.Count > 0 ? BeginPage(replica, rest, isUrgent: false, stop) : null;
+
             LowerCompleteness(response.Completeness);
             var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
             if (exchanged is not { } fetchedBytes)
@@ -92,8 +78,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             }
 
             CountRows(covered, differing);
-            remaining = remaining.After(covered.Range);
             await PaceAsync(page.Bytes + fetchedBytes, stop).ConfigureAwait(false);
+            next ??= BeginPage(replica, rest, isUrgent: true, stop);
         }
 
         return _total with
@@ -132,7 +118,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        // As in RunAsync, the generation is taken before the page is read.
+        // As in BeginPage, the generation is taken before the page is read.
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
@@ -159,6 +145,23 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         return (compared.Count, _total with { IsFinished = compared.Count > 0 });
 
         bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
+    }
+
+    /// <summary>Reads the first page of a range, and requests its comparison; null if nothing is left.</summary>
+    private PendingPage? BeginPage(LocalReplica replica, StorageKeyRange range, bool isUrgent, CancellationToken stop)
+    {
+        // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows. If
+        // a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row by that
+        // old generation.
+        var generation = services.Gossip.State.Generation;
+        range = FetchesUnknownRows || range.IsEmpty ? range : SkipToNextLocalRow(replica, range);
+        if (range.IsEmpty)
+        {
+            return null;
+        }
+
+        var page = ReplicaPage.Read(replica, range);
+        return new PendingPage(range, page, generation, RequestAsync([page.ToCompareRequest()], stop, isUrgent));
     }
 
     /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
@@ -276,9 +279,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// <summary>
     /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
     /// </summary>
-    private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop)
+    private async Task<ReplicaResponse[]?> RequestAsync(
+        IEnumerable<ReplicaRequest> requests,
+        CancellationToken stop,
+        bool isUrgent = true
+    )
     {
-        if (await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is not { } responses)
+        var requesting = services.Peers.RequestAllAsync(node, requests, stop, isUrgent: isUrgent);
+        if (await requesting.ConfigureAwait(false) is not { } responses)
         {
             return null;
         }
@@ -293,4 +301,12 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// </summary>
     private void LowerCompleteness(Completeness completeness) =>
         _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
+
+    /// <summary>The first page of the range that remains, whose comparison is requested.</summary>
+    private sealed record PendingPage(
+        StorageKeyRange Remaining,
+        ReplicaPage Page,
+        long Generation,
+        Task<ReplicaResponse[]?> Comparing
+    );
 }
