@@ -77,6 +77,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfSpareOrigin = 6;
 
+    /// <summary>The oldest format whose readers fold the ended origins of shared rows.</summary>
+    public const byte OfFoldedOrigins = 7;
+
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
     public const byte OfHeldVersions = 6;
 

@@ -42,6 +42,9 @@ public static class SiteMutants
     /// <summary>A site never sends a record back to the site from which it came.</summary>
     public const string NoEcho = "send-no-echo";
 
+    /// <summary>Rows keep the origins that have ended.</summary>
+    public const string KeepEndedOrigins = "keep-ended-origins";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -56,6 +59,7 @@ public static class SiteMutants
         SumAsValue,
         KeepOldId,
         NoEcho,
+        KeepEndedOrigins,
     ];
 }
 #endif

@@ -62,6 +62,7 @@ public sealed class LimitsPageTests
         ["JWTs that a node caches"] = JwtCallers.MaxCached,
         ["roles of an etcd user"] = RoleGrant.MaxPerToken,
         ["sites of a shared table"] = SitesDefinition.MaxSites,
+        ["origins of one shared row"] = RaftCluster.StateMachine.Sites.OriginLimit.MaxOrigins,
         ["concurrent versions of a row"] = LeaderlessRows.MaxVersions,
         ["size of those versions together"] = ReplicaRecord.MaxBytes,
         ["columns of a merged row"] = ReplicaRecord.MaxColumns,

@@ -122,11 +122,14 @@ internal sealed partial class EntryApplication
                 break;
             case SiteChangeKind.Forgotten:
                 // The version vector that covers the tombstones which the sender has forgotten.
-                table.Forget(overlay, record.Versions.Seen);
+                table.Forget(overlay, _shared, record.Versions.Seen);
                 break;
             case SiteChangeKind.Forget:
                 // This cluster's own leader removes a tombstone that all sites have.
                 new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
+                break;
+            case SiteChangeKind.Fold:
+                new RowMerge(overlay, _shared, table, record.Key).FoldOrigins(record.Versions.Seen);
                 break;
         }
     }

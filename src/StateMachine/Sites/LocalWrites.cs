@@ -124,7 +124,7 @@ internal static class LocalWrites
             }
 
             // Versions may contain complete rows, so only a few are cached, and the rest are read again.
-            var before = VersionsBefore(rows, table, row, record);
+            var before = VersionsBefore(rows, shared, table, row, record);
             written ??= [];
             written.Add((table, row, recordKey, written.Count < MaxCachedRows ? before : null));
             time = Math.Max(time, SharedRows.LatestTimeIn(before.Seen) + 1);
@@ -138,7 +138,7 @@ internal static class LocalWrites
         // Second pass: write each row's record.
         foreach (var (table, row, recordKey, cached) in written)
         {
-            var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
+            var before = cached ?? VersionsBefore(rows, shared, table, row, rows.Find(SystemTables.Versions, recordKey));
             StampRow(rows, shared, table, row, recordKey, before, time);
         }
     }
@@ -202,7 +202,7 @@ internal static class LocalWrites
     }
 
     /// <summary>A row's versions before the transaction. Its record is null if it has none.</summary>
-    private static RowVersions VersionsBefore(Overlay rows, SharedTable table, OverlayRow row, Row? record)
+    private static RowVersions VersionsBefore(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row, Row? record)
     {
         if (record is not null)
         {
@@ -215,9 +215,7 @@ internal static class LocalWrites
             return SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions;
         }
 
-        // The row is new, but its key may have had a tombstone that is forgotten by now. So it starts with the table's
-        // vector of forgotten tombstones, and the write replaces all that such a delete replaced.
-        return RowVersions.Of(table.Forgotten(rows), versions: []);
+        return RowVersions.Of(table.SeenByNewRow(rows, shared), versions: []);
     }
 
     /// <summary>The versions after the write: only its own, with a vector that covers all earlier ones.</summary>

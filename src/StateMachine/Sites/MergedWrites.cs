@@ -1,5 +1,3 @@
-using System.Text;
-using System.Text.Json;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -41,8 +39,7 @@ internal static class MergedWrites
         }
 
         // A row that has branches keeps them. Otherwise every other site of the table must be able to read them.
-        var mayBranch =
-            row.IsBranched || table.Sites.All(site => site == shared.LocalSiteName || ReadsBranches(rows, site));
+        var mayBranch = row.IsBranched || table.DoOthersAccept(rows, shared, PagesWithBranches);
         if (value is not { } json)
         {
             // With seen: null, the delete removes all current writes of the row.
@@ -60,16 +57,4 @@ internal static class MergedWrites
     /// </summary>
     public static Stamp ExpiryStampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;
-
-    // Whether another site has reported a page format with branches, according to its stored row.
-    private static bool ReadsBranches(Overlay rows, string site)
-    {
-        if (rows.Find(SystemTables.Sites, Encoding.UTF8.GetBytes(site)) is not { } row)
-        {
-            return false;
-        }
-
-        using var json = JsonDocument.Parse(row.Value);
-        return json.RootElement.TryGetProperty("format", out var format) && format.GetInt32() >= PagesWithBranches;
-    }
 }

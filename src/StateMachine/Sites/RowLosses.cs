@@ -134,10 +134,14 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// Whether a writer is known to have seen none of the writes that a version lost to. That is unknown for a version
     /// without recorded winners, so such a version is never dropped.
     /// </summary>
-    private static bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
+    private bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
     {
         var winners = ConflictRecord.WinnersOf(lost).Origins;
-        return !winners.IsEmpty && !winners.Any(winner => writerSeen.Has(Stamp.At(winner.Number, winner.Origin)));
+        var mayBeFolded = shared.UsesRulesV4 && !table.MergesByColumns;
+        return !winners.IsEmpty
+            && !winners
+                .Select(static winner => Stamp.At(winner.Number, winner.Origin))
+                .Any(winner => mayBeFolded ? EndedOrigins.MayHaveSeen(writerSeen, winner) : writerSeen.Has(winner));
     }
 
     /// <summary>Removes the lost version with this stamp.</summary>

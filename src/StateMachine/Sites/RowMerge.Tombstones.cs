@@ -31,7 +31,7 @@ internal readonly partial struct RowMerge
 #if CHAOS
             tombstone = Mutant.Is(SiteMutants.ForgetDeletesEarly) ? RowVersions.None : tombstone;
 #endif
-            table.Forget(rows, tombstone.Seen);
+            table.Forget(rows, shared, tombstone.Seen);
         }
     }
 
@@ -49,13 +49,14 @@ internal readonly partial struct RowMerge
     /// The row gets a record, and later merges check only that record's vector, no longer the table's. That is a risk
     /// if the writer did not know of a forgotten delete. Example: the restored site B, which still has the deleted a1,
     /// writes b1 under its new origin. Later it passes on a1 too. Unless the record of b1 includes the table's vector,
-    /// a1 then looks like a new concurrent version, and returns.
+    /// a1 then looks like a new concurrent version, and returns. From version 4 of the merge rules on, every merge
+    /// checks the table's vector.
     /// </remarks>
     private RowVersions AcceptUndeletedRow(RowVersions remote, VersionVector forgotten)
     {
         // A restored site writes under a new origin, which no forgotten tombstone has seen.
         var mayBeFromRestoredSite =
-            shared.UsesRulesV3 && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
+            shared is { UsesRulesV3: true, UsesRulesV4: false } && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
         if (!mayBeFromRestoredSite)
         {
             // Keep the record exactly as it was received, so that it need not be sent back to its sender.

@@ -67,7 +67,7 @@ internal readonly partial struct RowMerge
     {
         // A row without versions may have had a tombstone that was since forgotten, so the write must follow all of the
         // table's forgotten tombstones.
-        var seen = local.Newest is null ? table.Forgotten(rows) : local.Seen;
+        var seen = local.Newest is null ? table.SeenByNewRow(rows, shared) : local.Seen;
         // The entry's time, but later than every write that the row has seen.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };

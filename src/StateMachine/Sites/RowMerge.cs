@@ -21,8 +21,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// newest behaviour.
 /// <para>
 /// This file has the steps of a merge. <c>RowMerge.Versions.cs</c> decides which versions remain,
-/// <c>RowMerge.Tombstones.cs</c> handles forgotten tombstones, and <c>RowMerge.Leases.cs</c> decides when the merged
-/// row expires.
+/// <c>RowMerge.Tombstones.cs</c> handles forgotten tombstones, <c>RowMerge.Folds.cs</c> folded origins, and
+/// <c>RowMerge.Leases.cs</c> decides when the merged row expires.
 /// </para>
 /// </remarks>
 internal readonly partial struct RowMerge(
@@ -64,17 +64,25 @@ internal readonly partial struct RowMerge(
         return new RowMerge(rows, shared, sharedTable, remote.Key).MergeAndStore(remote, sender);
     }
 
-    private bool MergeAndStore(SharedRecord remote, ulong sender)
+    private bool MergeAndStore(SharedRecord received, ulong sender)
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var stored = ReadStoredRecord(recordKey, row);
+        var mayLackOrigins = MayLackOrigins(stored, received);
+        var remote = mayLackOrigins ? WithoutFoldedOrigins(received, stored) : received;
         if (MustSkipForNow(stored, remote))
         {
             return false;
         }
 
         var local = stored.Versions;
+        if (mayLackOrigins)
+        {
+            stored = CoverTombstone(CoverFoldedVersions(stored, remote), remote);
+            remote = CoverTombstone(remote, stored);
+        }
+
         var currentLease = row?.Lease ?? 0;
         var localExpiries = ExpiriesOf(stored, currentLease);
         var expiries = localExpiries.With(remote.Expiries);
@@ -114,7 +122,7 @@ internal readonly partial struct RowMerge(
 
         // A record that is exactly what the sender has need not be sent back to it, so it names that site as its
         // Sender. With 0 it is sent to all sites.
-        var equalsReceived = result.IsSame(remote.Versions) && expiries.IsSame(remote.Expiries);
+        var equalsReceived = result.IsSame(received.Versions) && expiries.IsSame(received.Expiries);
         var record = new SharedRecord(key, result)
         {
             Sender = equalsReceived ? sender : 0,

@@ -14,7 +14,19 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="name">The table's name.</param>
 internal sealed class SharedTable(string name)
 {
+    /// <summary>
+    /// The vector of forgotten tombstones keeps this many of the latest origins. Only a site that goes back to before
+    /// all of them could send a write of an earlier one.
+    /// </summary>
+    private const int MaxForgottenOrigins = 10_000;
+
+    /// <summary>The first page format of sites that make up for folded origins.</summary>
+    private const int PagesWithFolds = 4;
+
     private VersionVector? _forgotten;
+
+    /// <summary>The part of <see cref="_forgotten"/> that has not ended; null until it is needed.</summary>
+    private VersionVector? _latestForgotten;
 
     public string Name => name;
 
@@ -87,24 +99,75 @@ internal sealed class SharedTable(string name)
     /// <summary>
     /// The version vector of the table's forgotten tombstones. Once all sites have a tombstone, it is removed, and its
     /// vector is added to this one. If a version arrives for a row without a record and this vector covers it, that
-    /// version was deleted. The vector is stored like a row's record, under the empty row key.
+    /// version was deleted. The vector also takes the <see cref="EndedOrigins"/> of rows. It is stored like a row's
+    /// record, under the empty row key.
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
         _forgotten ??= ReplicaRecord
             .Read(rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(name, []))?.Value ?? default)
             .Seen;
 
-    /// <summary>Adds a tombstone to <see cref="Forgotten"/>, and stores that.</summary>
-    /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
-    public void Forget(Overlay rows, VersionVector seen)
+    /// <summary>
+    /// The vector with which a new row starts. Its key may have had a tombstone that is forgotten by now, and the write
+    /// must replace all that such a delete replaced. Ended origins are left out if all sites make up for them.
+    /// </summary>
+    public VersionVector SeenByNewRow(Overlay rows, SharedTables shared)
     {
+        var forgotten = Forgotten(rows);
+        if (!shared.UsesRulesV4 || forgotten.Origins.IsEmpty)
+        {
+            return forgotten;
+        }
+
+        // The write itself ends the origin that this site has used before.
+        _latestForgotten ??= WithoutEnded(forgotten, EndedOrigins.In(forgotten));
+        var written = _latestForgotten.With(Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
+        var seen = WithoutEnded(_latestForgotten, EndedOrigins.In(written));
+        var isShorter = seen.Origins.Length < forgotten.Origins.Length;
+        return isShorter && DoOthersAccept(rows, shared, PagesWithFolds) ? seen : forgotten;
+
+        static VersionVector WithoutEnded(VersionVector all, VersionVector ended) =>
+            ended.Origins.IsEmpty ? all : all.Where(write => !ended.Has(write));
+    }
+
+    /// <summary>Whether all other sites of the table have reported that they accept a page format.</summary>
+    public bool DoOthersAccept(Overlay rows, SharedTables shared, int pageFormat) =>
+        Sites.All(site => site == shared.LocalSiteName || PageFormatOf(rows, site) >= pageFormat);
+
+    /// <summary>Adds writes to <see cref="Forgotten"/>, and stores that.</summary>
+    /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
+    public void Forget(Overlay rows, SharedTables shared, VersionVector seen)
+    {
+        if (shared.UsesRulesV4 && Forgotten(rows).Covers(seen))
+        {
+            return;
+        }
+
         _forgotten = Forgotten(rows).With(seen);
+        _latestForgotten = null;
+        if (shared.UsesRulesV4 && _forgotten.Origins.Length > MaxForgottenOrigins)
+        {
+            var latestFirst = _forgotten.Origins.OrderByDescending(static entry => entry.Number);
+            _forgotten = VersionVector.Of(latestFirst.Take(MaxForgottenOrigins));
+        }
+
         rows.Put(
             SystemTables.Versions,
             SharedRows.RecordKeyOf(name, []),
             contentType: null,
             ReplicaRecord.Encode(RowVersions.Of(_forgotten, versions: []))
         );
+    }
+
+    private static int PageFormatOf(Overlay rows, string site)
+    {
+        if (rows.Find(SystemTables.Sites, Encoding.UTF8.GetBytes(site)) is not { } row)
+        {
+            return 0;
+        }
+
+        using var json = JsonDocument.Parse(row.Value);
+        return json.RootElement.TryGetProperty("format", out var format) ? format.GetInt32() : 1;
     }
 
     private static Dictionary<string, ColumnForm> FormsIn(JsonElement definition, Dictionary<string, ColumnRule> rules)

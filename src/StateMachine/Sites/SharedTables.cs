@@ -40,6 +40,12 @@ internal sealed class SharedTables
     /// </summary>
     public bool UsesRulesV3 { get; private set; }
 
+    /// <summary>
+    /// Whether version 4 of the merge rules applies: rows may lack their <see cref="EndedOrigins"/>. An entry of format
+    /// <see cref="EntryFormats.OfFoldedOrigins"/> turns that on.
+    /// </summary>
+    public bool UsesRulesV4 { get; private set; }
+
     /// <summary>Whether any table has homes. Safe to read from any thread.</summary>
     public bool HasHomes { get; private set; }
 
@@ -112,6 +118,7 @@ internal sealed class SharedTables
         _name = null;
         UsesRulesV2 = false;
         UsesRulesV3 = false;
+        UsesRulesV4 = false;
         if (!row.IsEmpty)
         {
             var reader = new Utf8JsonReader(row);
@@ -121,6 +128,7 @@ internal sealed class SharedTables
             // "rules" is the version of the merge rules; without it, the version is 1.
             UsesRulesV2 = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
             UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
+            UsesRulesV4 = UsesRulesV2 && rules.GetInt32() >= 4;
 
             // The member "origin" is there only while the site writes under a spare origin.
             UsesSpareOrigin = json.RootElement.TryGetProperty("origin", out var spare);

@@ -57,6 +57,12 @@ public enum SiteChangeKind : byte
     /// this kind occurs only in pages, and never in entries.
     /// </summary>
     Delta = 79,
+
+    /// <summary>
+    /// The record has no version. Its vector has the <see cref="EndedOrigins"/> of a row that all sites have confirmed.
+    /// Only a cluster's own leader issues this, under version 4 of the merge rules.
+    /// </summary>
+    Fold = 80,
 }
 
 /// <summary>

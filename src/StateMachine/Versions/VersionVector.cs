@@ -65,6 +65,10 @@ public sealed class VersionVector : IEquatable<VersionVector>
     public VersionVector Without(ulong origin) =>
         NumberOf(origin) == 0 ? this : new VersionVector(_origins.RemoveAll(one => one.Origin == origin));
 
+    /// <summary>Returns a copy with only the origins whose latest write meets a condition.</summary>
+    public VersionVector Where(Func<Stamp, bool> keeps) =>
+        new(_origins.RemoveAll(one => !keeps(Stamp.At(one.Number, one.Origin))));
+
     /// <summary>Returns a copy that also covers a write.</summary>
     public VersionVector With(in Stamp stamp) =>
         Has(stamp) ? this : With(new VersionVector([(stamp.Origin, stamp.Number)]));
@@ -137,12 +141,18 @@ public sealed class VersionVector : IEquatable<VersionVector>
     /// <summary>The highest write number that was seen of an origin; 0 for none.</summary>
     private long NumberOf(ulong origin)
     {
-        foreach (var (other, number) in _origins)
+        // A binary search, because merges compare vectors of thousands of origins.
+        var (low, high) = (0, _origins.Length - 1);
+        while (low <= high)
         {
+            var middle = (low + high) / 2;
+            var (other, number) = _origins[middle];
             if (other == origin)
             {
                 return number;
             }
+
+            (low, high) = other < origin ? (middle + 1, high) : (low, middle - 1);
         }
 
         return 0;

@@ -51,6 +51,19 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
             ? $"{keeper} keeps a tombstone"
             : null;
 
+    /// <summary>However often the sites have restarted, a row keeps one origin for each site and version.</summary>
+    public string? FindGrownRow() =>
+        sites.Nodes.Find(node =>
+            _tables
+                .Where(static table => table != SharedHistory.Sums)
+                .SelectMany(table => node.RowsOf(SystemTables.Versions, SharedRows.KeysOf(table)))
+                .Select(static row => SharedRecord.Read(row.Value).Versions)
+                .Any(row => row.Seen.Origins.Length >= sites.All.Count + row.Versions.Length)
+        )
+            is { } keeper
+            ? $"{keeper} keeps an origin that has ended"
+            : null;
+
     private static string TextOf(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
 
     private static string Report(string what, List<SharedWrite> writes) =>

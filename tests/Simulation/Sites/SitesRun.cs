@@ -72,7 +72,7 @@ internal static class SitesRun
         var faults = new SiteFaults(sites, history, clients, audit, workers);
         await faults.RunAsync(_faultTime);
         await faults.SettleAsync();
-        await world.UntilAsync(audit.FindTombstone);
+        await world.UntilAsync(() => audit.FindTombstone() ?? audit.FindGrownRow());
         await audit.RunAsync();
     }
 

@@ -6,11 +6,11 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine.Sites;
 
-/// <summary>Each restart brings a new spare origin, and still a row's version vector has a maximum size.</summary>
+/// <summary>Under merge rules that fold no origins, a row's version vector still has a maximum size.</summary>
 public sealed class OriginLimitTests : IDisposable
 {
     private const string Table = "t";
-    private const uint LastSpare = OriginLimit.MaxOrigins;
+    private const uint LastSpare = OriginLimit.MaxOriginsWithoutFolds;
 
     private readonly TemporaryFolder _folder = new();
     private readonly RowStore _store;
@@ -35,11 +35,11 @@ public sealed class OriginLimitTests : IDisposable
         AssertRejected(_store.Do(new Operation.Delete(Table, Bytes("full"))));
         AssertRejected(Resolve("full"));
         Assert.IsNotType<Outcome.Failed>(Write("other"));
-        Assert.Equal(OriginLimit.MaxOrigins, VectorOf("full").Origins.Length);
+        Assert.Equal(OriginLimit.MaxOriginsWithoutFolds, VectorOf("full").Origins.Length);
 
         UseOrigin(spare: null);
         Assert.IsNotType<Outcome.Failed>(Write("full"));
-        Assert.Equal(OriginLimit.MaxOrigins + 1, VectorOf("full").Origins.Length);
+        Assert.Equal(OriginLimit.MaxOriginsWithoutFolds + 1, VectorOf("full").Origins.Length);
     }
 
     [Fact]

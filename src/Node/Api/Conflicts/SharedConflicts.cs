@@ -12,6 +12,8 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class SharedConflicts
 {
+    private const int MaxOriginsInContext = 100;
+
     /// <summary>
     /// Reads a page of conflicts. A full page ends with an item that has only a key: the start of the next page.
     /// </summary>
@@ -82,9 +84,14 @@ internal static class SharedConflicts
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts omits the winning version, unless the conflict is still open.
         var live = isOpen || lost is null ? versions.Versions : [];
+        // A context must fit into a header. It only selects among the row's versions, so their stamps are enough.
+        var context =
+            versions.Seen.Origins.Length <= MaxOriginsInContext
+                ? versions.Seen
+                : RowVersions.Of(VersionVector.Empty, versions.Versions).Seen;
         return new ConflictView(
             key,
-            ContextToken.Write(versions.Seen, SharedRows.RecordKeyOf(table.Name, key)),
+            ContextToken.Write(context, SharedRows.RecordKeyOf(table.Name, key)),
             [
                 .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
                 // They were collected oldest first, and are listed newest first.

@@ -76,6 +76,16 @@ internal static partial class IncomingChanges
             return false;
         }
 
+        // Origins that this site has folded add nothing, although the other site still has them.
+        incoming = EndedOrigins.WithoutFolded(
+            incoming,
+            stored.Versions.Seen,
+            () =>
+                OwnSite.Read(rows)?.MergeRulesVersion >= PageFormats.Fourth
+                    ? SharedRows.Forgotten(rows, table.Name, revision)
+                    : VersionVector.Empty
+        );
+
         // One kind of record must wait although it adds something. Example: a row had the write a from this site and b
         // from the other, and both have expired here. The other site has kept b alive, and has not received a. Reviving
         // only b would let a client overwrite a without having read it. So the record does not count as new. That site

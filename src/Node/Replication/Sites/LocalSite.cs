@@ -32,14 +32,8 @@ internal sealed partial record LocalSite(
     Func<byte[], long, string?> CheckDiskSpace
 )
 {
-    /// <summary>The version of the merge rules that adds deadlines. The next one adds clients' leases.</summary>
-    private const int RulesWithDeadlines = 2;
-
     /// <summary>The format of log entries that only nodes which know the merge rules with deadlines accept.</summary>
     private const byte FormatOfRulesWithDeadlines = EntryFormats.OfSharedExpiry;
-
-    /// <summary>The format that only nodes which know the merge rules with clients' leases accept.</summary>
-    private const byte FormatOfRulesWithLeases = EntryFormats.OfHeldVersions;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
@@ -63,7 +57,7 @@ internal sealed partial record LocalSite(
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 
-    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
+    /// <summary>The version of the merge rules that this site applies: 2 to 4, or null for version 1.</summary>
     public int? MergeRulesVersion
     {
         get
@@ -116,6 +110,10 @@ internal sealed partial record LocalSite(
     public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
+    /// <summary>Proposes a transaction that may fold origins, in the entry format that this requires.</summary>
+    public Task FoldOriginsAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfFoldedOrigins, stop);
+
     /// <summary>
     /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
     /// so that nodes which don't know those rules can't apply it.
@@ -123,7 +121,12 @@ internal sealed partial record LocalSite(
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
-        var format = rules > RulesWithDeadlines ? FormatOfRulesWithLeases : FormatOfRulesWithDeadlines;
+        var format = rules switch
+        {
+            PageFormats.Second => FormatOfRulesWithDeadlines,
+            PageFormats.Third => EntryFormats.OfHeldVersions,
+            _ => EntryFormats.OfFoldedOrigins,
+        };
         return ProposeAsync(
             (OwnSite.Read(rows)! with { MergeRulesVersion = rules }).ToConditionalWrite(rows),
             format,

@@ -23,9 +23,10 @@ internal sealed record OwnSite(
     byte Format = PageFormats.First
 )
 {
-    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
+    /// <summary>The version of the merge rules that this site applies: 2 to 4, or null for version 1.</summary>
     /// <remarks>
-    /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
+    /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease. Version 4
+    /// folds ended origins.
     /// </remarks>
     [JsonPropertyName("rules")]
     public int? MergeRulesVersion { get; init; }

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
 /// <remarks>
-/// A cluster's state version decides its page format: 4 allows the first, 5 the second, and 6 the third. Each page
+/// A cluster's state version decides its page format: 4 allows the first, 5 the second, and so on. Each page
 /// format has a version of the merge rules with the same number, which a site adopts once it needs it.
 /// </remarks>
 internal static class PageFormats
@@ -23,9 +23,13 @@ internal static class PageFormats
     /// </summary>
     public const byte Third = 3;
 
-    // State versions are numbers of entry formats. These two are 5 and 6.
+    /// <summary>Lets records lack their ended origins. A site accepts it from state version 7 on.</summary>
+    public const byte Fourth = 4;
+
+    // State versions are numbers of entry formats. These are 5, 6 and 7.
     private const int StateVersionOfSecond = EntryFormats.OfSharedExpiry;
     private const int StateVersionOfThird = EntryFormats.OfHeldVersions;
+    private const int StateVersionOfFourth = EntryFormats.OfFoldedOrigins;
 
     /// <summary>
     /// The newest page format that a cluster with this state version accepts. It depends on the state version, and not
@@ -35,7 +39,8 @@ internal static class PageFormats
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
         {
-            >= StateVersionOfThird => Third,
+            >= StateVersionOfFourth => Fourth,
+            StateVersionOfThird => Third,
             StateVersionOfSecond => Second,
             _ => First,
         };

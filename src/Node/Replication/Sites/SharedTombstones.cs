@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
-/// row.
+/// row. The same sweep folds the <see cref="EndedOrigins"/> of rows, under the same conditions.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
 /// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and
@@ -23,6 +23,9 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
     private const int RecordsPerBatch = 5000;
+
+    /// <summary>A batch also ends with the record that brings it to this many bytes.</summary>
+    private const int BytesPerBatch = 1 << 20;
 
     /// <summary>For each table, up to where its last complete sweep could forget tombstones.</summary>
     private readonly Dictionary<string, Horizon> _sweptHorizons = new(StringComparer.Ordinal);
@@ -50,7 +53,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
                     // The requirement makes the transaction fail if the table's definition has changed meanwhile.
                     var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
-                    _ = await local.ProposeAsync(transaction, stop);
+                    await (horizon.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop));
                 }
 
                 stop.ThrowIfCancellationRequested();
@@ -64,7 +67,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     private List<(Table Table, Horizon Horizon)> FindHorizons()
     {
         using var rows = local.Store.Read();
-        var self = OwnSite.Read(rows)?.Name;
+        var self = OwnSite.Read(rows);
         var found = new List<(Table, Horizon)>();
         // Tables that merge by columns are left out. Their deleted rows keep more than a tombstone, such as the amounts
         // of sums, which later merges need and the table's one version vector could not hold.
@@ -73,11 +76,11 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             .Where(static table => table.Definition.Conflicts != ConflictRule.Merge);
         foreach (var table in tables)
         {
-            var heads = table.Definition.Sites.Where(site => site != self).Select(caughtUpHead).ToList();
+            var heads = table.Definition.Sites.Where(site => site != self?.Name).Select(caughtUpHead).ToList();
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
-                found.Add((table, new Horizon(rows.Position.Revision, long.MaxValue)));
+                found.Add((table, new Horizon(rows.Position.Revision, long.MaxValue, Folds: false)));
                 continue;
             }
 
@@ -88,7 +91,13 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 // of that site's log: it stamps no later write before it. The same holds for this site's own log.
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
-                found.Add((table, new Horizon(confirmedByAll, completeBefore)));
+                var folds =
+                    self?.MergeRulesVersion >= PageFormats.Fourth
+                    && PageFormats.OfAll(rows, table.Definition.Sites) >= PageFormats.Fourth;
+#if CHAOS
+                folds &= !Mutant.Is(SiteMutants.KeepEndedOrigins);
+#endif
+                found.Add((table, new Horizon(confirmedByAll, completeBefore, folds)));
             }
         }
 
@@ -105,32 +114,57 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             remote.Name == table.Name && remote.CopiedRequesterBase == table.Definition.Sharing.Base
         );
 
-    /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
+    /// <summary>Scans a batch of records, and writes a change for each one that can be forgotten or folded.</summary>
     /// <returns>The remaining keys; null for none.</returns>
     private KeyRange? CollectForgettable(Table table, KeyRange keys, Horizon horizon, ArrayBufferWriter<byte> changes)
     {
         using var rows = local.Store.Read();
-        var scanned = 0;
+        var (scanned, bytes) = (0, 0L);
         foreach (var row in rows.Range(SystemTables.Versions, keys, rows.Position.Revision))
         {
-            if (scanned++ == RecordsPerBatch)
+            if (scanned++ == RecordsPerBatch || bytes >= BytesPerBatch)
             {
                 return keys with { Start = row.Key };
             }
 
             // Forget a tombstone that all sites have received, once no write from before it can still arrive. Its time
             // is the latest in its version vector (Seen).
+            var record = SharedRecord.Read(row.Value);
             if (
                 row.Revision <= horizon.ConfirmedByAll
-                && SharedRecord.Read(row.Value) is { IsTombstone: true } record
+                && record.IsTombstone
                 && SharedRows.LatestTimeIn(record.Versions.Seen) < horizon.CompleteBefore
             )
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
+                bytes += row.Value.Length;
+            }
+            else if (horizon.Folds && FindFoldable(rows, row, record, horizon) is { Origins.IsEmpty: false } ended)
+            {
+                var fold = new SharedRecord(record.Key, RowVersions.Of(ended, versions: []));
+                new SiteChange(SiteChangeKind.Fold, table.Name, fold.ToArray()).WriteTo(changes);
+                bytes += row.Value.Length;
             }
         }
 
         return null;
+    }
+
+    /// <summary>
+    /// The origins of a row that have ended at all sites. They are taken from the record that all have confirmed,
+    /// because the newest one of a busy row never is.
+    /// </summary>
+    private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, Horizon horizon)
+    {
+        var ended = EndedOrigins.In(record);
+        if (!ended.Origins.IsEmpty && row.Revision > horizon.ConfirmedByAll)
+        {
+            var isRetained = horizon.ConfirmedByAll >= Math.Max(1, rows.OldestRevision);
+            var confirmed = isRetained ? rows.Get(SystemTables.Versions, row.Key.Span, horizon.ConfirmedByAll) : null;
+            ended = confirmed is null ? VersionVector.Empty : EndedOrigins.In(SharedRecord.Read(confirmed.Value));
+        }
+
+        return ended.Origins.IsEmpty ? ended : ended.Where(write => write.Time < horizon.CompleteBefore);
     }
 
     /// <summary>Up to where a table's tombstones may be forgotten.</summary>
@@ -138,5 +172,6 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// <param name="CompleteBefore">
     /// The time, in microseconds since 1970, before which all their writes are here.
     /// </param>
-    private readonly record struct Horizon(long ConfirmedByAll, long CompleteBefore);
+    /// <param name="Folds">Whether all its sites make up for folded origins.</param>
+    private readonly record struct Horizon(long ConfirmedByAll, long CompleteBefore, bool Folds);
 }

@@ -120,9 +120,9 @@ internal sealed partial class SiteLink
     private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
 
     /// <summary>
-    /// Whether this site has been upgraded, and should now switch to newer merge rules. Page format 2 allows version 2
-    /// of the rules, and format 3 version 3. The switch prevents a downgrade to 0.2.0, so it waits until it is useful:
-    /// until a site with a later release shares a table with this one.
+    /// Whether this site has been upgraded, and should now switch to newer merge rules. Each page format allows the
+    /// version of the same number. The switch prevents a downgrade to 0.2.0, so it waits until it is useful: until a
+    /// site with a later release shares a table with this one.
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
     {
@@ -144,7 +144,8 @@ internal sealed partial class SiteLink
         // a comparison fetches that for the tables which are already copied. Comparisons are numbered (Round), and
         // storing a number that neither site has used starts one.
         var bothAcceptClientLeases = Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
-        var startsComparison = !storedOther.Copied.IsEmpty && bothAcceptClientLeases;
+        var hasLackedClientLeases = !storedOther.Copied.IsEmpty && storedOther.Format < PageFormats.Third;
+        var startsComparison = hasLackedClientLeases && bothAcceptClientLeases;
         var round = startsComparison ? Math.Max(storedOther.Round, head.Round) + 1 : storedOther.Round;
         return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);
     }

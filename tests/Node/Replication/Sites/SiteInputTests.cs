@@ -127,7 +127,7 @@ public sealed class SiteInputTests
         );
         Assert.Equal(
             LinkReason.Version,
-            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason
+            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 5, 0, 0, 0, 0 })).Reason
         );
         Assert.Equal(
             LinkReason.Malformed,

@@ -1,0 +1,110 @@
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>
+/// Finds the origins that a shared row's version vector can do without. A site writes under another origin after a
+/// restore, and after each restart while another site is away. Without folding, a row would keep all of them.
+/// </summary>
+/// <remarks>
+/// An origin has ended in a row once a later origin of the same site follows it, and none of its writes is left. When
+/// all sites have that record, the origin is folded: it moves to the table's vector of forgotten tombstones.
+/// <para>
+/// Example: a row has {A1: 3, A2: 5, B: 4}, where A1 and A2 are origins of site A. The fold leaves {A2: 5, B: 4}. If a
+/// restored site then sends the write 3 of A1, the table's vector shows that it was replaced.
+/// </para>
+/// </remarks>
+public static class EndedOrigins
+{
+    /// <summary>The ended origins of a record. A row that is merged by columns has none: its sums need them.</summary>
+    public static VersionVector In(SharedRecord record) => In(record, record.Versions.Seen);
+
+    /// <summary>
+    /// Removes from another site's record the origins that this site has folded. Each site folds on its own schedule,
+    /// so the two would otherwise keep passing those origins back and forth.
+    /// </summary>
+    /// <param name="remote">The other site's record.</param>
+    /// <param name="local">The version vector of the row here.</param>
+    /// <param name="forgotten">Returns the table's vector of forgotten tombstones.</param>
+    public static SharedRecord WithoutFolded(SharedRecord remote, VersionVector local, Func<VersionVector> forgotten)
+    {
+        if (local.Origins.IsEmpty || remote.Versions.Seen.Origins.All(entry => local.HasOrigin(entry.Origin)))
+        {
+            return remote;
+        }
+
+        var missing = In(remote, remote.Versions.Seen.With(local)).Where(write => !local.HasOrigin(write.Origin));
+        if (missing.Origins.IsEmpty)
+        {
+            return remote;
+        }
+
+        var table = forgotten();
+        return Without(remote, missing.Where(write => table.Has(write)));
+    }
+
+    /// <summary>The origins of a vector that a later one of the same site follows.</summary>
+    internal static VersionVector In(VersionVector seen)
+    {
+        // A vector is sorted by origin, so the origins of one site are adjacent.
+        var origins = seen.Origins;
+        List<(ulong Origin, long Number)>? ended = null;
+        for (int latest = 0, at = 1; at < origins.Length; at++)
+        {
+            if (!SiteNames.AreOfOneSite(origins[latest].Origin, origins[at].Origin))
+            {
+                latest = at;
+                continue;
+            }
+
+            var isLater = origins[at].Number > origins[latest].Number;
+            (ended ??= []).Add(origins[isLater ? latest : at]);
+            latest = isLater ? at : latest;
+        }
+
+        // Base origins do not grow with restarts, and folding them would rewrite every row from before the sharing.
+        return ended is null
+            ? VersionVector.Empty
+            : VersionVector.Of(ended).Where(static write => !SharedRows.IsBeforeSharing(write));
+    }
+
+    /// <summary>
+    /// Whether a vector has a write, or may have had it before a fold. A site's writes arrive in order, so whoever has
+    /// seen a later one has received this one too, unless the site has lost it in a rollback.
+    /// </summary>
+    internal static bool MayHaveSeen(VersionVector seen, Stamp write) =>
+        seen.Origins.Any(entry => SiteNames.AreOfOneSite(entry.Origin, write.Origin) && entry.Number >= write.Number);
+
+    /// <summary>Returns a record without some of its ended origins.</summary>
+    internal static SharedRecord Without(SharedRecord record, VersionVector ended)
+    {
+        if (ended.Origins.IsEmpty)
+        {
+            return record;
+        }
+
+        var seen = record.Versions.Seen.Where(write => !ended.Has(write));
+        Invariant.Holds(
+            record.Versions.Versions.All(version => seen.Has(version.Stamp)),
+            "a fold keeps the origins of a row's versions"
+        );
+        return record with { Versions = RowVersions.Of(seen, record.Versions.Versions) };
+    }
+
+    private static VersionVector In(SharedRecord record, VersionVector seen)
+    {
+        var followed = record.Versions.Merged is null ? In(seen) : VersionVector.Empty;
+        if (followed.Origins.IsEmpty)
+        {
+            return followed;
+        }
+
+        // A write that has only expired may be revived.
+        var needed = record
+            .Versions.Versions.Select(static version => version.Stamp)
+            .Concat(record.Expiries.StampsWithDeadline())
+            .Select(static write => write.Origin)
+            .ToHashSet();
+        return followed.Where(write => !needed.Contains(write.Origin));
+    }
+}
