@@ -138,7 +138,8 @@ internal static class LocalWrites
         // Second pass: write each row's record.
         foreach (var (table, row, recordKey, cached) in written)
         {
-            var before = cached ?? VersionsBefore(rows, shared, table, row, rows.Find(SystemTables.Versions, recordKey));
+            var before =
+                cached ?? VersionsBefore(rows, shared, table, row, rows.Find(SystemTables.Versions, recordKey));
             StampRow(rows, shared, table, row, recordKey, before, time);
         }
     }
@@ -202,7 +203,13 @@ internal static class LocalWrites
     }
 
     /// <summary>A row's versions before the transaction. Its record is null if it has none.</summary>
-    private static RowVersions VersionsBefore(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row, Row? record)
+    private static RowVersions VersionsBefore(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        OverlayRow row,
+        Row? record
+    )
     {
         if (record is not null)
         {

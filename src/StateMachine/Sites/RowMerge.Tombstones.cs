@@ -56,7 +56,8 @@ internal readonly partial struct RowMerge
     {
         // A restored site writes under a new origin, which no forgotten tombstone has seen.
         var mayBeFromRestoredSite =
-            shared is { UsesRulesV3: true, UsesRulesV4: false } && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
+            shared is { UsesRulesV3: true, UsesRulesV4: false }
+            && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
         if (!mayBeFromRestoredSite)
         {
             // Keep the record exactly as it was received, so that it need not be sent back to its sender.

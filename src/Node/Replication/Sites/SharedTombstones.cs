@@ -53,7 +53,11 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
                     // The requirement makes the transaction fail if the table's definition has changed meanwhile.
                     var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
-                    await (horizon.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop));
+                    await (
+                        horizon.Folds
+                            ? local.FoldOriginsAsync(transaction, stop)
+                            : local.ProposeAsync(transaction, stop)
+                    );
                 }
 
                 stop.ThrowIfCancellationRequested();
