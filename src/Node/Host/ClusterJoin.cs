@@ -59,8 +59,9 @@ internal static partial class ClusterJoin
     /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
     /// </summary>
     /// <remarks>
-    /// A member that does not respond may be the one with the data. So this waits for all of them, unless
-    /// <c>--first-start majority</c> is specified.
+    /// A node that does not respond may be the one with the data. So this waits for the node at <c>--join</c>, or for
+    /// all members: a load balancer at that address may not respond before a node is ready. <c>--first-start all</c>
+    /// always waits for all members, and a specified <c>majority</c> for nobody.
     /// </remarks>
     /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
@@ -74,7 +75,8 @@ internal static partial class ClusterJoin
         using var client = new MembersClient(options.Security, known: static () => []);
         // The other members wait for this node's response in the same way.
         using var waiting = new JoinStatusServer(options, time);
-        var needsAll = options.NeedsAllToBegin || !options.SpecifiedValues.Any(option => option.Name == "first-start");
+        var waitsForNobody =
+            options.Join == options.Http || options.SpecifiedValues.Any(option => option.Name == "first-start");
         var others = options.Members.Where(member => member.Id != options.Node).ToList();
         // The --join address may be this node or be down, so query the other members too.
         var urls = others.Select(member => member.Url).Prepend(options.Join!).Distinct().ToList();
@@ -86,11 +88,11 @@ internal static partial class ClusterJoin
                 return urls[found];
             }
 
-            var silent = others.Where(member =>
-                replies[urls.IndexOf(member.Url)] is not MembersReply.Retryable { ByNode: true }
-            );
+            bool HasResponded(Uri url) => replies[urls.IndexOf(url)] is MembersReply.Retryable { ByNode: true };
+            var silent = others.Where(member => !HasResponded(member.Url));
             var names = string.Join(", ", silent.Select(member => member.Id));
-            if (!needsAll || names.Length == 0)
+            var majoritySuffices = !options.NeedsAllToBegin && (waitsForNobody || HasResponded(options.Join!));
+            if (majoritySuffices || names.Length == 0)
             {
                 return null;
             }

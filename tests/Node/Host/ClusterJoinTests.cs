@@ -39,10 +39,26 @@ public sealed class ClusterJoinTests
     }
 
     [Fact]
-    public async Task Cluster_is_new_once_all_members_respond_without_one()
+    public async Task Majority_starts_a_cluster_once_the_node_to_join_responds()
     {
         var log = new LogLines();
         var found = FindAsync(_members[2], log);
+        await log.WhenLoggedAsync("a response from n1, n2, which");
+
+        await using var first = await TestNode.StartAsync(_members[0], _members);
+
+        Assert.Null(await found);
+    }
+
+    [Fact]
+    public async Task Node_that_is_to_join_itself_waits_for_nobody() =>
+        Assert.Null(await FindAsync(_members[0], new LogLines()));
+
+    [Fact]
+    public async Task First_start_all_waits_until_all_members_respond()
+    {
+        var log = new LogLines();
+        var found = FindAsync(_members[2], log, ("first-start", "all"));
         await using var first = await TestNode.StartAsync(_members[0], _members);
         await log.WhenLoggedAsync("a response from n2, which");
 
@@ -66,6 +82,7 @@ public sealed class ClusterJoinTests
                 Members = _members,
                 Join = _members[0].Url,
                 ClusterId = TestNode.ClusterId,
+                NeedsAllToBegin = specified.Contains(("first-start", "all")),
                 SpecifiedValues = [.. specified],
             },
             TimeProvider.System,

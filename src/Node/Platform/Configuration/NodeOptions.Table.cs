@@ -66,7 +66,7 @@ public sealed partial record NodeOptions
         "join",
         "URL",
         "join the cluster of the node with this HTTP API, if the data folder is new; with --members, start a "
-            + "cluster if all of them respond and there is none"
+            + "cluster if that node responds and there is none"
     )]
     public Uri? Join { get; init; }
 
