@@ -26,6 +26,9 @@ internal sealed record FloodCase(string Name, int Count, Func<FloodClient, Attem
     /// <summary>The route or gRPC method that it holds open, as the node names it; null for none.</summary>
     public string? Covers { get; init; }
 
+    /// <summary>How many there are without other cases. A lone caller gets most of the pool for streams.</summary>
+    public int CountAlone => Covers is not null && NeedsOverload ? Count * 5 / 2 : Count;
+
     /// <summary>Whose token it shows.</summary>
     public FloodCaller Caller { get; init; }
 
@@ -39,7 +42,7 @@ internal sealed record FloodCase(string Name, int Count, Func<FloodClient, Attem
 /// <summary>The table of floods. A test fails when a route or gRPC method that can stay open is not in it.</summary>
 internal static class FloodCases
 {
-    /// <summary>More streams than one token gets on two nodes of 512 MiB.</summary>
+    /// <summary>About as many streams as one token gets on a node of 512 MiB.</summary>
     private const int Streams = 5000;
 
     private const int Locks = 100;

@@ -59,7 +59,8 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     /// <param name="stop">Cancels the operation.</param>
     public async Task StartAsync(int share, CancellationToken stop)
     {
-        for (var number = 0; number < flood.Count / share; number++)
+        var count = share == 1 ? flood.CountAlone : flood.Count / share;
+        for (var number = 0; number < count; number++)
         {
             _attempts.Add(AttemptAsync(new Attempt(number, cluster.Targets[number % cluster.Targets.Length])));
             if (number % (Burst / share) == 0)

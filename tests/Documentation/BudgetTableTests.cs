@@ -20,14 +20,14 @@ public sealed class BudgetTableTests
             "they wait, and those older than 4 s are closed"
         ),
         ["unread-input"] = (
-            "long headers, and bodies that no request has read yet",
+            "long headers, and bodies that no request has read yet or that wait for `bodies`",
             "an HTTP/2 connection waits for its own requests; one of HTTP/1.1 is closed"
         ),
         ["requests"] = ("short requests that are open together on an HTTP/2 connection, 16 KiB each", "rejected"),
         ["streams"] = ("requests that stay open, 16 KiB each, their headers and connections", "rejected"),
         ["watches"] = ("etcd's watches, 1,200 bytes each and four times their keys", "the new watch is cancelled"),
-        ["bodies"] = ("bodies and gRPC messages of more than 8 KiB", "rejected"),
-        ["responses"] = ("unread responses of more than 8 KiB", "reads are rejected; lists that have begun wait"),
+        ["bodies"] = ("bodies and gRPC messages of more than 8 KiB", "they wait, then are rejected"),
+        ["responses"] = ("unread responses of more than 8 KiB", "they wait, then are rejected"),
         ["waiting-rows"] = ("rows that waiting reads and transactions hold", "ranges are rejected"),
         ["feed-events"] = ("unread events of the change feed", "long events wait"),
         ["leaderless-records"] = ("long rows without a leader that requests work on", "they wait, then are rejected"),

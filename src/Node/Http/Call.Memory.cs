@@ -15,6 +15,56 @@ internal sealed partial class Call
     /// <summary>The response length that it has reserved in the memory budget for responses.</summary>
     public long ReservedResponseBytes { get; private set; }
 
+    /// <summary>How long it may wait for memory.</summary>
+    public TimeSpan MemoryWait => HasOptions ? Options.Wait : api.Options.Wait;
+
+    private Reservation ResponseMemory
+    {
+        get
+        {
+            if (_responseMemory is null)
+            {
+                _responseMemory = api.Budgets.Responses.Open(BudgetOwner);
+                http.Response.RegisterForDispose(_responseMemory);
+            }
+
+            return _responseMemory;
+        }
+    }
+
+    /// <summary>Waits for the memory of a response that the budget has just rejected, and reserves it.</summary>
+    /// <param name="length">The response's length.</param>
+    /// <param name="heldBytes">What the request keeps in memory meanwhile.</param>
+    /// <param name="timeout">How long it may wait.</param>
+    /// <returns>False if it got none in time, or waiting requests hold too much already.</returns>
+    public async ValueTask<bool> WaitForResponseMemoryAsync(long length, long heldBytes, TimeSpan timeout)
+    {
+        using var held = api.Budgets.WaitingRows.Open();
+        if (!held.TryResize(heldBytes, Admission.OrAlone))
+        {
+            return false;
+        }
+
+        ResponseMemory.Dispose();
+        var isGranted = await ResponseMemory.TryResizeAsync(CostOf(length), timeout, api.Time, Aborted);
+        ReservedResponseBytes = isGranted ? length : 0;
+        return isGranted;
+    }
+
+    /// <summary>Waits until the budget has memory for a list, which then reserves slice by slice.</summary>
+    /// <returns>The error if it has none in time; otherwise null.</returns>
+    public async ValueTask<Problem?> AdmitListAsync()
+    {
+        const int SmallestLarge = MemoryBudget.MaxSmallSize + 1;
+        if (RejectIfOverBudget(SmallestLarge) is not { } overloaded)
+        {
+            return null;
+        }
+
+        using var turn = api.Budgets.Responses.Open(BudgetOwner);
+        return await turn.TryResizeAsync(SmallestLarge, MemoryWait, api.Time, Aborted) ? null : overloaded;
+    }
+
     /// <summary>Reserves memory for a response before it is written.</summary>
     /// <returns>
     /// The error for a read whose response does not fit into the budget; null when the response may be written.
@@ -38,7 +88,7 @@ internal sealed partial class Call
     /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise. A request that
     /// may change something is never rejected here, because its client must learn the outcome.
     /// </summary>
-    public Problem? RejectIfOverBudget(long length) =>
+    private Problem? RejectIfOverBudget(long length) =>
         MayChange || AdmitsResponse(length)
             ? null
             : new(ProblemCode.Overloaded, "the memory for responses that clients have not read yet is used up")
@@ -46,16 +96,9 @@ internal sealed partial class Call
                 Retryable = true,
             };
 
-    /// <summary>
-    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means a long response of unknown
-    /// length, for which it tests the smallest amount that the budget treats as large.
-    /// </summary>
+    /// <summary>Whether the budget has memory for a response now.</summary>
     public bool AdmitsResponse(long length) =>
-        length <= ResponseSlice.UnchargedBytes
-        || api.Budgets.Responses.WouldAdmit(
-            length == long.MaxValue ? MemoryBudget.MaxSmallSize + 1 : CostOf(length),
-            BudgetOwner
-        );
+        length <= ResponseSlice.UnchargedBytes || api.Budgets.Responses.WouldAdmit(CostOf(length), BudgetOwner);
 
     /// <summary>Caps the charge, so that one very long response does not block all others.</summary>
     private long CostOf(long length) => Math.Min(length, api.Budgets.Responses.Maximum / 4);
@@ -67,13 +110,7 @@ internal sealed partial class Call
     {
         if (length > Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes))
         {
-            if (_responseMemory is null)
-            {
-                _responseMemory = api.Budgets.Responses.Open(BudgetOwner);
-                http.Response.RegisterForDispose(_responseMemory);
-            }
-
-            _responseMemory.Resize(CostOf(length));
+            ResponseMemory.Resize(CostOf(length));
             ReservedResponseBytes = length;
         }
     }

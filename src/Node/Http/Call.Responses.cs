@@ -132,7 +132,7 @@ internal sealed partial class Call
     {
         if (ReserveResponseOrReject(body.Length) is { } rejection)
         {
-            return RejectAsync(rejection);
+            return EndWhenMemoryIsFreeAsync(body.ToArray(), rejection);
         }
 
         Response.ContentLength = body.Length;
@@ -144,6 +144,13 @@ internal sealed partial class Call
 
         return default;
     }
+
+    private async ValueTask EndWhenMemoryIsFreeAsync(byte[] body, Problem rejection) =>
+        await (
+            await WaitForResponseMemoryAsync(body.Length, heldBytes: body.Length, MemoryWait)
+                ? EndAsync(body)
+                : RejectAsync(rejection)
+        );
 
     /// <summary>Ends the response with a small JSON object that has only ASCII characters.</summary>
     public ValueTask EndJsonAsync(string json)

@@ -14,7 +14,7 @@ internal sealed class HttpServices : NodeServices
     public required Forwarder Forwarder { get; init; }
 
     /// <summary>Receives the bodies of requests.</summary>
-    public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets);
+    public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets) { Time = Time };
 
     /// <summary>
     /// How long a client may leave a response unread. After that it is disconnected if other requests lack the memory

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -16,6 +17,9 @@ namespace RaftCluster.Tests.Node.Http;
 /// </summary>
 public sealed class MemoryRoomTests
 {
+    private const string Impatient = "Raft-Wait: 200ms";
+    private const string ImpatientGateway = "grpc-timeout: 1S";
+
     private static readonly string _long = new('v', 200_000);
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
 
@@ -89,8 +93,13 @@ public sealed class MemoryRoomTests
         var room = node.Services.Budgets.Bodies;
         var others = room.Leave(0);
 
-        var refused = await node.PutAsync("a", _long);
-        var gateway = await node.SendAsync("POST", "/v3/kv/put", $$"""{"key":"YQ==","value":"{{_long}}"}""");
+        var refused = await node.PutAsync("a", _long, Impatient);
+        var gateway = await node.SendAsync(
+            "POST",
+            "/v3/kv/put",
+            $$"""{"key":"YQ==","value":"{{_long}}"}""",
+            ImpatientGateway
+        );
 
         Assert.Equal((503, "overloaded", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Equal(429, gateway.Status);
@@ -109,7 +118,14 @@ public sealed class MemoryRoomTests
         var request = new OpenRequest();
         await request.Sent.Writer.WriteAsync(new byte[10_000], Cancellation);
 
-        var (receipt, _) = await bodies.ReceiveAsync(request.Http, "client", 1 << 20, Cancellation);
+        var (receipt, _) = await bodies.ReceiveAsync(
+            request.Http,
+            "client",
+            1 << 20,
+            _patience,
+            isJson: false,
+            Cancellation
+        );
 
         Assert.Equal(ReceiveStatus.Stalled, receipt);
         Assert.Equal(0, room.Used);
@@ -119,30 +135,37 @@ public sealed class MemoryRoomTests
     [InlineData(true, 100_000, 200_000)]
     [InlineData(true, 50_000, 0)]
     [InlineData(false, 100_000, 0)]
-    public void Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
+    public async Task Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
     {
         var room = new MemoryBudget("bodies", 16 << 20);
         var bodies = new BodyReceiver(room, _patience) { ChargesCopies = isSmall };
 
-        Assert.True(bodies.TryReserveToParse(new OpenRequest().Http, "client", new byte[length]));
+        var request = new OpenRequest();
+        request.Sent.Writer.Write(new byte[length]);
+        await request.Sent.Writer.CompleteAsync();
 
-        Assert.InRange(room.Used, beside, beside * 11 / 10);
+        _ = await bodies.ReceiveAsync(request.Http, "client", 1 << 20, _patience, isJson: true, Cancellation);
+
+        Assert.Equal(length + beside, room.Used);
     }
 
     [Fact]
-    public async Task Long_reads_are_rejected_and_answers_of_writes_wait_for_room()
+    public async Task Long_reads_time_out_and_answers_of_writes_wait_for_room()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("long", _long);
         var unread = node.Services.Budgets.Responses.Leave(0);
 
-        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long")).Code);
-        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv?prefix=l")).Code);
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long", Impatient)).Code);
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv?prefix=l", Impatient)).Code);
         Assert.Equal(
             "overloaded",
-            (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"get","key":"long"}]}""")).Code
+            (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"get","key":"long"}]}""", Impatient)).Code
         );
-        Assert.Equal(429, (await node.SendAsync("POST", "/v3/kv/range", """{"key":"bG9uZw=="}""")).Status);
+        Assert.Equal(
+            429,
+            (await node.SendAsync("POST", "/v3/kv/range", """{"key":"bG9uZw=="}""", ImpatientGateway)).Status
+        );
         var write = node.SendAsync(
             "POST",
             "/v1/txn",
@@ -192,7 +215,7 @@ public sealed class MemoryRoomTests
             Cancellation
         );
 
-        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long")).Code);
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long", Impatient)).Code);
         Assert.Equal(1 << 20, (await unread.Content.ReadAsByteArrayAsync(Cancellation)).Length);
         await Eventually.HoldsAsync("the room is back", () => !answers.IsFull);
     }

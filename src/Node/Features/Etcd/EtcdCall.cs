@@ -84,6 +84,13 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Counts the memory of its response, until that is sent.</summary>
     public ResponseMeter Budget => _budget ??= CreateResponseBudget();
 
+    /// <summary>The budget, if it was used. A call that is run again starts with that of its last run.</summary>
+    public ResponseMeter? UsedBudget
+    {
+        get => _budget;
+        init => _budget = value;
+    }
+
     /// <summary>Whether its budget holds memory for its response.</summary>
     public bool HasReservedResponse => _budget?.HasReservation == true;
 

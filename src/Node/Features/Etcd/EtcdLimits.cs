@@ -21,7 +21,7 @@ internal static class EtcdLimits
     /// <summary>The minimum TTL of a lease, in seconds. A shorter one is raised to this.</summary>
     public const long MinLease = 2;
 
-    /// <summary>The timeout of a request whose client sets no deadline, or a later one.</summary>
+    /// <summary>The timeout of a request that has arrived, unless its client's deadline is earlier.</summary>
     public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(7);
 
     /// <summary>How long a client that requires a leader waits for one. An election takes less.</summary>
@@ -30,8 +30,11 @@ internal static class EtcdLimits
     /// <summary>How long a client may read nothing from a stream that it watches.</summary>
     public static readonly TimeSpan MaxStall = TimeSpan.FromMinutes(1);
 
-    /// <summary>How long a message may take to arrive, once it has started.</summary>
-    public static readonly TimeSpan MaxArrival = TimeSpan.FromSeconds(30);
+    /// <summary>How long a client may send nothing while a message is due.</summary>
+    public static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a call waits for memory, unless its client's deadline is earlier.</summary>
+    public static readonly TimeSpan MaxMemoryWait = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a client may take to read a long response. It must read at least 64 KiB per second.</summary>
     public static TimeSpan SendTimeout(int length) => MaxStall + TimeSpan.FromSeconds(length >> 16);

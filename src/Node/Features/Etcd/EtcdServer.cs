@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.Etcd.Access;
@@ -174,20 +176,24 @@ internal sealed class EtcdServer(Http.HttpServices api)
     }
 
     /// <summary>
-    /// Reserves memory for a long response that no budget has counted yet, such as one from the log. If there is none,
-    /// it returns an error instead.
+    /// Reserves memory for a long response that no budget has counted yet, such as one from the log. If none comes in
+    /// time, it returns an error instead.
     /// </summary>
-    private static Reply ReserveResponse(Call call, EtcdMethod method, Reply reply)
+    private static async ValueTask<Reply> ReserveResponseAsync(EtcdCall call, EtcdMethod method, Reply reply)
     {
+        var http = call.Http;
         var length = reply.Message?.CalculateSize() ?? 0;
-        if (!call.AdmitsResponse(length))
+        if (
+            !http.AdmitsResponse(length)
+            && !await http.WaitForResponseMemoryAsync(length, heldBytes: length, call.Deadline.Remaining)
+        )
         {
             // Only a read of rows has certainly changed nothing. Any other call may have been applied, so it gets
             // TimedOut, which etcd's clients take as an unknown outcome.
             return method is { AccessesRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
         }
 
-        call.ReserveResponse(length);
+        http.ReserveResponse(length);
         return reply;
     }
 
@@ -213,8 +219,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
     }
 
-    // Serves one call: it reads the client's timeout, authenticates the caller, admits a long-lived call, and runs the
-    // method under a deadline.
+    // Serves one call: it reads the client's timeout, authenticates the caller, admits a long-lived call, receives the
+    // request, and runs the method under a deadline.
     private async ValueTask<Reply> ServeAsync(Call http, EtcdMethod method, IEtcdStream stream)
     {
         if (GrpcStream.ReadTimeout(http.Request.Headers, out var clientTimeout) is { } malformed)
@@ -260,12 +266,81 @@ internal sealed class EtcdServer(Http.HttpServices api)
             _usageMarker.Record();
         }
 
-        // The deadline bounds the waits of one request: the client's timeout, or MaxWait if that is shorter or the
-        // client has sent none. A stream outlives it, and ends only at its client's own timeout (streamLimit).
-        var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;
-        using var deadline = Deadline.Start(usesClientTimeout ? clientTimeout!.Value : EtcdLimits.MaxWait, api.Time);
+        var startedAt = api.Time.GetTimestamp();
+        var arrived = method.TryReceive(stream);
+        var (request, fault) = arrived ?? await ReceiveAsync(http, method, stream, clientTimeout);
+        if (fault is not null)
+        {
+            return fault;
+        }
+
+        // A stream outlives the deadline below, and ends only at its client's own timeout.
         using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
-        var call = CreateCall(http, credentials, deadline, streamLimit?.Token ?? http.Aborted);
+        ResponseMeter? budget = null;
+        while (true)
+        {
+            // The deadline bounds the waits of one run: by what is left of the client's timeout, or by MaxWait.
+            var left = clientTimeout - api.Time.GetElapsedTime(startedAt);
+            using var deadline = Deadline.Start(Within(left, EtcdLimits.MaxWait), api.Time);
+            var call = CreateCall(http, credentials, deadline, budget, streamLimit?.Token ?? http.Aborted);
+
+            // The caller's token may have ended during a wait.
+            var hasWaited = arrived is null || budget is not null;
+            var reply =
+                (hasWaited ? call.Readmit() : null)
+                ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < EtcdLimits.MaxWait);
+
+            // A call whose response got no memory has changed nothing. It waits without its rows, and runs again.
+            budget = call.UsedBudget;
+            var elapsed = api.Time.GetElapsedTime(startedAt);
+            var memoryWait = Within(clientTimeout - elapsed, EtcdLimits.MaxMemoryWait - elapsed);
+            if (
+                method.IsStream
+                || budget is not { LacksMemory: true }
+                || reply.Status != EtcdStatus.TooManyRequests
+                || !await budget.TryWaitAsync(memoryWait, api.Time, http.Aborted)
+            )
+            {
+                return reply with { Status = method.AtMostOnce(reply.Status) };
+            }
+        }
+    }
+
+    /// <summary>The shorter of two times, and never less than zero.</summary>
+    private static TimeSpan Within(TimeSpan? left, TimeSpan limit) =>
+        TimeSpan.FromTicks(Math.Max(0, Math.Min(left?.Ticks ?? long.MaxValue, limit.Ticks)));
+
+    /// <summary>Waits for a call's request. Only silence and the client's own timeout end a slow upload.</summary>
+    private async ValueTask<(IMessage? Request, EtcdStatus? Fault)> ReceiveAsync(
+        Call http,
+        EtcdMethod method,
+        IEtcdStream stream,
+        TimeSpan? clientTimeout
+    )
+    {
+        using var deadline = Deadline.Start(Within(clientTimeout, _maxTimer), api.Time);
+        using var withClient = deadline.ExpireWith(http.Aborted);
+        try
+        {
+            return await method.ReceiveAsync(stream, deadline.Token);
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired && !http.Aborted.IsCancellationRequested)
+        {
+            return (null, EtcdStatus.DeadlineExceeded);
+        }
+    }
+
+    /// <summary>Runs a method once.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<Reply> RunAsync(
+        EtcdCall call,
+        EtcdMethod method,
+        IEtcdStream stream,
+        IMessage? request,
+        bool usesClientTimeout
+    )
+    {
+        var deadline = call.Deadline;
         try
         {
             // A client that requires a leader wants an error from a node without one. First wait up to MaxLeaderless, a
@@ -279,8 +354,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
                 return EtcdStatus.NoLeader;
             }
 
-            var reply = await method.RespondAsync(call, stream);
-            reply = call.HasReservedResponse ? reply : ReserveResponse(http, method, reply);
+            var reply = await method.RespondAsync(call, stream, request);
+            reply = call.HasReservedResponse ? reply : await ReserveResponseAsync(call, method, reply);
             // A wait that times out reports Unavailable. If it was the client's own deadline that ended it, report that
             // instead, because the cluster may be well.
             var hasTimedOut =
@@ -291,8 +366,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return hasTimedOut ? EtcdStatus.DeadlineExceeded : reply;
         }
         catch (OperationCanceledException)
-            when (!http.Aborted.IsCancellationRequested
-                && (method.IsStream ? streamLimit?.IsCancellationRequested == true : deadline.IsExpired)
+            when (!call.Http.Aborted.IsCancellationRequested
+                && (method.IsStream ? call.Aborted.IsCancellationRequested : deadline.IsExpired)
             )
         {
             // The client is still connected, so it was the timeout that cancelled the call.
@@ -315,10 +390,12 @@ internal sealed class EtcdServer(Http.HttpServices api)
         Call http,
         Credentials credentials,
         Deadline deadline,
+        ResponseMeter? budget,
         CancellationToken aborted
     ) =>
         new(http, deadline, aborted)
         {
+            UsedBudget = budget,
             Caller = http.Caller,
             Credentials = credentials,
             IsForwarded = http.Request.Headers.ContainsKey(HeaderNames.ForwardedBy),

@@ -93,6 +93,15 @@ internal static class LeaderCalls
         }
     }
 
+    /// <summary>Reserves memory for the leader's response, which stays unread until there is some.</summary>
+    private static async ValueTask<bool> TryChargeAsync(EtcdCall call, long length, CancellationToken limit) =>
+        call.Budget.Charge(length) is null
+        || (
+            call.Budget.LacksMemory
+            && await call.Budget.TryWaitAsync(call.Deadline.Remaining, call.Node.Time, limit)
+            && call.Budget.Charge(length) is null
+        );
+
     /// <summary>
     /// Reads a gRPC response: at most one message, and then the status. A successful status carries the message.
     /// </summary>
@@ -112,8 +121,7 @@ internal static class LeaderCalls
         {
             // The prefix is a compression flag (one byte) and the message's length.
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
-            // A long response needs memory from the call's budget. Charge returns a rejection, or null if it grants it.
-            if (length > ResponseMeter.Small && call.Budget.Charge(length) is not null)
+            if (length > ResponseMeter.Small && !await TryChargeAsync(call, length, limit))
             {
                 // The budget has no memory for this long response. The leader has already run the call, so this must be
                 // reported as an unknown outcome, not as a rejection.

@@ -49,8 +49,7 @@ internal static class LeaderlessRowsEndpoint
             return;
         }
 
-        // The length of a response with values is not known in advance, so it counts as the longest possible.
-        if (!query.CountOnly && !query.KeysOnly && call.RejectIfOverBudget(long.MaxValue) is { } overloaded)
+        if (!query.CountOnly && !query.KeysOnly && await call.AdmitListAsync() is { } overloaded)
         {
             await call.RejectAsync(overloaded);
             return;

@@ -20,7 +20,11 @@ internal static class RequestBody
     /// Receives the complete body. It stays in the server's buffers: the caller copies it once, and then advances the
     /// request's reader to its end.
     /// </summary>
-    public static async ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call, int max)
+    public static async ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(
+        Call call,
+        int max,
+        bool isJson = false
+    )
     {
         if (call.Request.Headers.ContentEncoding is { Count: > 0 } encoding && encoding != "identity")
         {
@@ -41,7 +45,14 @@ internal static class RequestBody
             return (TooLarge(call, max), default);
         }
 
-        var receiving = call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
+        var receiving = call.Api.Bodies.ReceiveAsync(
+            call.Http,
+            call.BudgetOwner,
+            max,
+            call.MemoryWait,
+            isJson,
+            call.Aborted
+        );
         var hasWaited = !receiving.IsCompleted;
         var (status, body) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
@@ -74,7 +85,7 @@ internal static class RequestBody
     /// <param name="max">The maximum length, in bytes.</param>
     public static async ValueTask<(Problem? Problem, byte[] Body)> ReadJsonAsync(Call call, int max)
     {
-        var (problem, read) = await ReadAsync(call, max);
+        var (problem, read) = await ReadAsync(call, max, isJson: true);
         if (problem is not null)
         {
             return (problem, []);

@@ -114,8 +114,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             }
         }
 
-        // The length is not known yet. long.MaxValue asks whether the budget has memory for any long response.
-        if (!rangeQuery.KeysOnly && call.RejectIfOverBudget(long.MaxValue) is { } overloaded)
+        if (!rangeQuery.KeysOnly && await call.AdmitListAsync() is { } overloaded)
         {
             view.Dispose();
             await call.RejectAsync(overloaded);

@@ -58,7 +58,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
             if (call.ReserveResponseOrReject(row.Value.Length) is { } overloaded)
             {
-                return call.RejectAsync(overloaded);
+                return ReadAgainWithMemoryAsync(call, row.Value.Length, overloaded);
             }
 
             SetConflicts(call, conflicts);
@@ -71,6 +71,14 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             return default;
         }
     }
+
+    /// <summary>Waits without the row, so that a burst of reads holds next to no memory.</summary>
+    private async ValueTask ReadAgainWithMemoryAsync(Call call, int length, Problem overloaded) =>
+        await (
+            await call.WaitForResponseMemoryAsync(length, heldBytes: 0, call.MemoryWait)
+                ? WriteResponseAsync(call, call.ReadRows())
+                : call.RejectAsync(overloaded)
+        );
 
     /// <summary>Responds with a row that is on a lease, and adds the lease's id and remaining milliseconds.</summary>
     private static async ValueTask WriteLeasedAsync(Call call, Row row, Table table, long revision)

@@ -106,7 +106,7 @@ internal static class Transact
 
     /// <summary>Writes the response: at once if it is short, and otherwise in slices, with memory reserved.</summary>
     /// <remarks>
-    /// Without that memory, a request that only reads is rejected. One that may have written never is, because its
+    /// If that memory does not come in time, a read is rejected. One that may have written never is, because its
     /// client must learn the outcome. The view is used only until this method returns.
     /// </remarks>
     private static ValueTask WriteNowAsync(Call call, Result.Transacted result, IRowReader? view)
@@ -125,9 +125,7 @@ internal static class Transact
         var rowBytes = TransactionResults.BytesOfRows(result.Outcome);
         if (rowBytes > SliceBytes)
         {
-            return call.ReserveResponseOrReject(rowBytes) is { } rejection
-                ? call.RejectAsync(rejection)
-                : SendAsync(call, response, rowBytes);
+            return SendAsync(call, response, rowBytes, first: default);
         }
 
         // The stored rows are short, so try to fit the response into one slice. Escapes and defaults may still make it
@@ -139,23 +137,34 @@ internal static class Transact
             return call.EndAsync(first.WrittenSpan);
         }
 
-        if (call.ReserveResponseOrReject(rowBytes + first.WrittenCount) is { } overloaded)
-        {
-            return call.RejectAsync(overloaded);
-        }
-
-        call.Response.BodyWriter.Write(first.WrittenSpan);
-        return SendAsync(call, response, rowBytes);
+        return SendAsync(call, response, rowBytes, first.WrittenMemory);
     }
 
     /// <summary>
-    /// Sends the rest in slices. The response keeps memory reserved for its rows and for its longest slice.
+    /// Sends the response in slices, of which the first may be written already. It keeps memory reserved for its rows
+    /// and for its longest slice.
     /// </summary>
-    private static async ValueTask SendAsync(Call call, ResponseRows response, long rowBytes)
+    private static async ValueTask SendAsync(
+        Call call,
+        ResponseRows response,
+        long rowBytes,
+        ReadOnlyMemory<byte> first
+    )
     {
+        var length = rowBytes + first.Length;
+        if (
+            call.ReserveResponseOrReject(length) is { } overloaded
+            && !await call.WaitForResponseMemoryAsync(length, heldBytes: length, call.MemoryWait)
+        )
+        {
+            await call.RejectAsync(overloaded);
+            return;
+        }
+
         // Until the response has started, the server holds two copies of what is written.
         await call.Response.StartAsync(call.Aborted);
         var body = call.Response.BodyWriter;
+        body.Write(first.Span);
         while (true)
         {
             var isLast = response.WriteSlice(body, SliceBytes);

@@ -19,7 +19,7 @@ internal sealed class NodeBudgets
     private const int MinCrowdThreshold = 16;
 
     /// <summary>
-    /// The root is divided into this many parts. A little over half of them are guaranteed to pools, and any pool may
+    /// The root is divided into this many parts. Fewer than half of them are guaranteed to pools, and any pool may
     /// borrow from the rest.
     /// </summary>
     private const int Parts = 128;
@@ -41,21 +41,21 @@ internal sealed class NodeBudgets
         Connections = Pool("connections", parts: 8, heap / 8);
         BusyConnections = Pool("busy-connections", parts: 0, heap / 16);
         Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
-        UnreadInput = Pool("unread-input", parts: 2, heap / 16);
-        Requests = Pool("requests", parts: 6, heap / 6);
-        Streams = Pool("streams", parts: 6, heap / 6);
-        Watches = Pool("watches", parts: 2, heap / 8);
-        Bodies = Pool("bodies", parts: 14, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
-        Responses = Pool("responses", parts: 10, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
-        WaitingRows = Pool("waiting-rows", parts: 3, eighthOfHeap);
-        FeedEvents = Pool("feed-events", parts: 4, eighthOfHeap);
-        LeaderlessRecords = Pool("leaderless-records", parts: 4, Math.Min(heap / 8, 512 * MiB));
-        ReplicaQueues = Pool("replica-queues", parts: 3, heap / 8);
+        UnreadInput = PoolForLoneCaller("unread-input", parts: 2, heap / 16);
+        Requests = PoolForLoneCaller("requests", parts: 4, heap / 6);
+        Streams = PoolForLoneCaller("streams", parts: 6, heap / 4);
+        Watches = PoolForLoneCaller("watches", parts: 2, heap / 8);
+        Bodies = PoolForLoneCaller("bodies", parts: 8, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
+        Responses = PoolForLoneCaller("responses", parts: 6, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
+        WaitingRows = Pool("waiting-rows", parts: 2, eighthOfHeap);
+        FeedEvents = PoolForLoneCaller("feed-events", parts: 2, eighthOfHeap);
+        LeaderlessRecords = Pool("leaderless-records", parts: 2, Math.Min(heap / 8, 512 * MiB));
+        ReplicaQueues = Pool("replica-queues", parts: 2, heap / 8);
         SiteTransfers = Pool("site-transfers", parts: 1, heap / 12);
-        SubscriptionWindows = Pool("subscription-windows", parts: 3, heap / 8);
-        SubscriptionEvents = Pool("subscription-events", parts: 3, eighthOfHeap);
-        DocumentRooms = Pool("document-rooms", parts: 3, heap / 4);
-        EditorMessages = Pool("editor-messages", parts: 3, heap / 8);
+        SubscriptionWindows = Pool("subscription-windows", parts: 2, heap / 8);
+        SubscriptionEvents = Pool("subscription-events", parts: 2, eighthOfHeap);
+        DocumentRooms = Pool("document-rooms", parts: 2, heap / 4);
+        EditorMessages = Pool("editor-messages", parts: 2, heap / 8);
 
         // An eighth of the files are for outgoing connections: half for webhooks, and half for forwarding. The files
         // that no pool covers are for the connections of peers, the log and the store.
@@ -194,4 +194,10 @@ internal sealed class NodeBudgets
     /// </summary>
     private MemoryBudget Pool(string name, int parts, long maximum) =>
         Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum);
+
+    /// <summary>
+    /// Like <see cref="Pool"/>, but shares apply only to the last eighth, because a fleet often has a single token.
+    /// </summary>
+    private MemoryBudget PoolForLoneCaller(string name, int parts, long maximum) =>
+        Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum, shareWaiverThreshold: maximum / 8);
 }

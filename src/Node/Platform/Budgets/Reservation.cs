@@ -63,6 +63,27 @@ internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposabl
         return default;
     }
 
+    /// <summary>Waits as <see cref="ResizeAsync"/> does; false if the wait timed out or was cancelled.</summary>
+    public async ValueTask<bool> TryResizeAsync(
+        long amount,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        using var timer = new CancellationTokenSource(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
+        try
+        {
+            await ResizeAsync(amount, stop.Token);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Releases the whole amount.</summary>
     public void Dispose() => Resize(0);
 }

@@ -54,22 +54,7 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     {
         var rowBytes = _rejectedRowBytes;
         _rejectedRowBytes = 0;
-        if (TryReserve(rowBytes))
-        {
-            return true;
-        }
-
-        using var timer = new CancellationTokenSource(timeout, time);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
-        try
-        {
-            await _memory!.ResizeAsync(rowBytes, stop.Token);
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
+        return TryReserve(rowBytes) || await _memory!.TryResizeAsync(rowBytes, timeout, time, cancellation);
     }
 
     /// <inheritdoc/>

@@ -14,7 +14,7 @@ internal enum ReceiveStatus
     /// <summary>It is longer than its limit.</summary>
     TooLong,
 
-    /// <summary>The bodies of other requests have used up the memory budget.</summary>
+    /// <summary>The bodies of other requests held the memory budget for as long as it could wait.</summary>
     OutOfMemory,
 
     /// <summary>The client stopped sending.</summary>
@@ -34,6 +34,9 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// A body up to this length needs no reservation: the fixed charge for each open request covers it.
     /// </summary>
     public const int UnchargedBytes = 8 << 10;
+
+    /// <summary>How many bytes HTTP/2 lets a client send ahead of what its request has read.</summary>
+    public const int StreamWindow = 1 << 20;
 
     /// <summary>
     /// Kestrel itself ends a stream that stalls within its first block of this size, so only longer bodies need a timer
@@ -58,6 +61,9 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// has enough spare memory for those.
     /// </summary>
     public bool ChargesCopies { get; init; }
+
+    /// <summary>The clock for waits for memory.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>
     /// The maximum that one request is charged: 3/8 of the budget, so that it fits in its owner's share, which is half.
@@ -93,11 +99,50 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {
         var tokens = json.Length <= Block ? 0L : EstimateTokens(json);
-        // One copy for the row, and one for the log entry.
-        var copies = ChargesCopies && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
-        // The body itself is reserved already, and counts toward the maximum.
-        var bytes = Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length);
+        // The body and its copies are reserved already, and count toward the maximum.
+        var bytes = Math.Min(tokens * BytesPerToken, MaxRequestCharge - ChargeOf(json.Length, isJson: true));
         return TryReserveExtra(http, owner, bytes);
+    }
+
+    /// <summary>Waits for the memory of a body that was just rejected by the budget.</summary>
+    /// <remarks>
+    /// HTTP/2 goes on delivering the body meanwhile. Unless those bytes have memory of their own, they stop the whole
+    /// connection, and with it the uploads that the request is waiting for.
+    /// </remarks>
+    /// <param name="http">The request.</param>
+    /// <param name="memory">Its reservation. Only an empty one waits, or requests could wait for each other.</param>
+    /// <param name="bytes">The amount.</param>
+    /// <param name="offset">How many bytes of the request precede this body.</param>
+    /// <param name="timeout">How long it may wait.</param>
+    /// <param name="stop">Ends the wait.</param>
+    /// <returns>False if it can't wait, or got no memory in time.</returns>
+    public async ValueTask<bool> WaitForMemoryAsync(
+        HttpContext http,
+        Reservation memory,
+        long bytes,
+        long offset,
+        TimeSpan timeout,
+        CancellationToken stop
+    )
+    {
+        if (memory.Amount > 0)
+        {
+            return false;
+        }
+
+        var connection = http.Features.Get<TrackedConnection>();
+        using var unread = connection is { Unread: not null, Input: { } input } ? input.Pool.Open(input.Owner) : null;
+        if (unread?.TryResize(Math.Min(bytes, StreamWindow)) == true)
+        {
+            // A longer body may exceed the window by the little that was read before.
+            ReportRead(http, offset + bytes);
+        }
+        else if (connection is { ShortRequests: > 1 })
+        {
+            return false;
+        }
+
+        return await memory.TryResizeAsync(bytes, timeout, Time, stop);
     }
 
     /// <summary>
@@ -115,11 +160,15 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
     /// <param name="maxLength">The maximum length of the body, in bytes.</param>
+    /// <param name="timeout">How long it may wait for memory.</param>
+    /// <param name="isJson">Whether a row and a log entry will be built from it as JSON.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<(ReceiveStatus Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
         HttpContext http,
         string? owner,
         int maxLength,
+        TimeSpan timeout,
+        bool isJson,
         CancellationToken stop
     )
     {
@@ -140,11 +189,18 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
                 if (length > UnchargedBytes)
                 {
-                    // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
+                    // Reserve all that was announced, or many bodies could each get a part, and none complete.
+                    var charge = ChargeOf(Math.Clamp(http.Request.ContentLength ?? 0, length, maxLength), isJson);
                     memory ??= Open(http, owner);
-                    if (!memory.TryResize(length, Admission.OrAlone))
+
+                    // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
+                    if (!memory.TryResize(charge, Admission.OrAlone))
                     {
-                        return Discard(ReceiveStatus.OutOfMemory, reader, read.Buffer, memory);
+                        stallTimer?.Change(Timeout.Infinite, Timeout.Infinite);
+                        if (!await WaitForMemoryAsync(http, memory, charge, offset: 0, timeout, stop))
+                        {
+                            return Discard(ReceiveStatus.OutOfMemory, reader, read.Buffer, memory);
+                        }
                     }
                 }
 
@@ -175,6 +231,12 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
             await (stallTimer?.DisposeAsync() ?? default);
         }
     }
+
+    /// <summary>Long JSON also counts one copy for the row, and one for the log entry.</summary>
+    private long ChargeOf(long length, bool isJson) =>
+        isJson && ChargesCopies && length > MemoryBudget.MaxSmallSize
+            ? Math.Max(length, Math.Min(3 * length, MaxRequestCharge))
+            : length;
 
     /// <summary>Gives up on a body. Its memory is released at once, so that concurrent bodies can complete.</summary>
     private static (ReceiveStatus Receipt, ReadOnlySequence<byte> Body) Discard(

@@ -68,10 +68,9 @@ internal sealed class UnreadBytes(Reservation memory)
     {
         lock (_streams)
         {
-            if (_streams.TryGetValue(stream, out var counts))
-            {
-                Set(stream, counts, counts with { Read = Math.Max(counts.Read, bytes) });
-            }
+            // A request may get here before its headers are counted.
+            var counts = _streams.GetValueOrDefault(stream);
+            Set(stream, counts, counts with { Read = Math.Max(counts.Read, bytes) });
         }
     }
 
@@ -80,11 +79,9 @@ internal sealed class UnreadBytes(Reservation memory)
     {
         lock (_streams)
         {
-            if (_streams.Remove(stream, out var counts))
-            {
-                Change(-counts.Unread);
-            }
-            else
+            _ = _streams.Remove(stream, out var counts);
+            Change(-counts.Unread);
+            if (counts.Headers == 0)
             {
                 _ = _endedEarly.Add(stream);
             }

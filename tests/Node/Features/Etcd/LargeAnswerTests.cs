@@ -109,13 +109,15 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     public async Task A_write_whose_answer_gets_no_memory_is_not_done()
     {
         using var others = Pool.Leave(4 * MiB);
+        var client = new EtcdClient(_node, ("grpc-timeout", "2S"));
 
-        Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"))));
-        Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))));
-        Assert.Equal(
-            EtcdStatus.TooManyRequests,
-            await _client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true))
+        var statuses = await Task.WhenAll(
+            client.FailAsync("KV/Txn", Txn(Range("a", "b"))),
+            client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))),
+            client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true))
         );
+
+        Assert.All(statuses, static status => Assert.Equal(EtcdStatus.TooManyRequests, status));
         Assert.Equal(6, _node.Store.Applied.Revision);
     }
 

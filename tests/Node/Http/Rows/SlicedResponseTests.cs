@@ -126,7 +126,7 @@ public sealed class SlicedResponseTests
 
         using var others = node.Services.Budgets.Responses.Fill();
 
-        Assert.Equal("overloaded", (await node.GetAsync("/v1/tables/t/rows")).Code);
+        Assert.Equal("overloaded", (await node.GetAsync("/v1/tables/t/rows", "Raft-Wait: 1s")).Code);
         Assert.Equal(expected, (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text);
     }
 

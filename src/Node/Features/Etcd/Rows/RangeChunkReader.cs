@@ -88,8 +88,9 @@ internal sealed class RangeChunkReader : IDisposable
             }
         }
 
-        // If the scan has reached the end of the range, it has counted all rows. Otherwise count them separately.
-        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, call.Aborted) : _seen;
+        // If the scan has reached the end of the range, it has counted all rows. Otherwise count the rest separately.
+        chunk.Count =
+            _seen + (chunk.More || _request.CountOnly ? await CountAsync(UnseenKeys(), pace, call.Aborted) : 0);
         IsDone = true;
         return null;
     }
@@ -97,16 +98,38 @@ internal sealed class RangeChunkReader : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _iterator.Dispose();
 
-    /// <summary>Counts all rows of the range: from the count index if it is usable, and otherwise in batches.</summary>
-    private async ValueTask<long> CountAsync(Pace pace, CancellationToken aborted)
+    /// <summary>
+    /// The keys behind the last row that was read. Counting all keys would skip the tombstones before the first row a
+    /// second time, and those are most of the work at the head of a queue.
+    /// </summary>
+    private KeyRange UnseenKeys()
     {
-        if (_rows.CountFromIndex(TableNames.KeyValue, _keys, _revision) is { } all)
+        if (_seen == 0)
+        {
+            return _keys;
+        }
+
+        var last = _iterator.Current.Key;
+        return RangeResponses.IsDescending(_request)
+            ? _keys with
+            {
+                End = last,
+            }
+            : _keys with
+            {
+                Start = (byte[])[.. last.Span, 0],
+            };
+    }
+
+    /// <summary>Counts rows: from the count index if it is usable, and otherwise in batches.</summary>
+    private async ValueTask<long> CountAsync(KeyRange keys, Pace pace, CancellationToken aborted)
+    {
+        if (_rows.CountFromIndex(TableNames.KeyValue, keys, _revision) is { } all)
         {
             return all;
         }
 
-        // Each batch narrows these keys to those that are not counted yet. A short batch is the last.
-        var keys = _keys;
+        // Each batch narrows the keys to those that are not counted yet. A short batch is the last.
         long step;
         long count = 0;
         do

@@ -10,10 +10,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <summary>Builds the response to a range request: it filters, sorts and limits the rows as etcd does.</summary>
 internal static class RangeResponses
 {
-    private static readonly Comparer<ReadOnlyMemory<byte>> _bytes = Comparer<ReadOnlyMemory<byte>>.Create(
-        static (left, right) => left.Span.SequenceCompareTo(right.Span)
-    );
-
     /// <summary>Validates a request; null if it is valid.</summary>
     public static EtcdStatus? Check(RangeRequest request)
     {
@@ -99,7 +95,7 @@ internal static class RangeResponses
 
     /// <summary>
     /// Sorts the rows without their values, unless the value is the sort key, and then reads the values of the rows
-    /// that are returned.
+    /// that are returned. With a limit, it keeps only that many rows while it scans.
     /// </summary>
     private static async ValueTask<EtcdStatus?> ReadSortedAsync(
         RangeResponse response,
@@ -111,22 +107,26 @@ internal static class RangeResponses
     {
         var revision = RevisionOf(rows, request);
         var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
-        var found = new List<Row>();
+        var order = OrderOf(request);
+
+        // The row that would be returned last is on top, where a better one replaces it.
+        var kept = new PriorityQueue<Row, Row>(Comparer<Row>.Create((left, right) => order.Compare(right, left)));
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
         {
             response.Count++;
-            if (MatchesFilters(request, row))
+            var isMatch = MatchesFilters(request, row);
+            var isFull = request.Limit > 0 && kept.Count == request.Limit;
+            response.More |= isMatch && isFull;
+            if (isMatch && (!isFull || order.Compare(row, kept.Peek()) < 0))
             {
-                if (
-                    call.Budget.Charge(ResponseMeter.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is
-                    { } rejection
-                )
+                // The key shares its buffer with the value, so copy it, or the value's memory would stay in use.
+                var found = isByValue ? row : row with { Key = row.Key.ToArray(), Value = default };
+                if (call.Budget.Charge(SizeOf(found) - (isFull ? SizeOf(kept.Dequeue()) : 0)) is { } rejection)
                 {
                     return rejection;
                 }
 
-                // The key shares its buffer with the value, so copy it, or the value's memory would stay in use.
-                found.Add(isByValue ? row : row with { Key = row.Key.ToArray(), Value = default });
+                kept.Enqueue(found, found);
             }
 
             if (pace.ShouldYield)
@@ -135,8 +135,7 @@ internal static class RangeResponses
             }
         }
 
-        response.More = request.Limit > 0 && found.Count > request.Limit;
-        foreach (var row in Sort(request, found).Take(response.More ? (int)request.Limit : found.Count))
+        foreach (var row in kept.UnorderedItems.Select(static item => item.Element).Order(order))
         {
             var withValue =
                 isByValue || request.KeysOnly ? row : rows.Get(TableNames.KeyValue, row.Key.Span, revision)!;
@@ -173,9 +172,9 @@ internal static class RangeResponses
             return response;
         }
 
-        var matching = IsUnfilteredByKey(request)
+        IEnumerable<Row> matching = IsUnfilteredByKey(request)
             ? rows
-            : Sort(request, rows.Where(row => MatchesFilters(request, row)));
+            : rows.Where(row => MatchesFilters(request, row)).Order(OrderOf(request));
         foreach (var row in matching)
         {
             if (request.Limit > 0 && response.Kvs.Count == request.Limit)
@@ -226,21 +225,25 @@ internal static class RangeResponses
         && row.Created >= request.MinCreateRevision
         && (request.MaxCreateRevision == 0 || row.Created <= request.MaxCreateRevision);
 
-    private static IEnumerable<Row> Sort(RangeRequest request, IEnumerable<Row> rows) =>
-        request.SortTarget switch
-        {
-            RangeRequest.Types.SortTarget.Version => Sort(request, rows, static row => row.Version),
-            RangeRequest.Types.SortTarget.Create => Sort(request, rows, static row => row.Created),
-            RangeRequest.Types.SortTarget.Mod => Sort(request, rows, static row => row.Revision),
-            RangeRequest.Types.SortTarget.Value => Sort(request, rows, static row => row.Value, _bytes),
-            // The target is the key, and the rows are in ascending key order already.
-            _ => IsDescending(request) ? rows.Reverse() : rows,
-        };
+    private static long SizeOf(Row row) => ResponseMeter.RowCost + row.Key.Length + row.Value.Length;
 
-    private static IOrderedEnumerable<Row> Sort<T>(
-        RangeRequest request,
-        IEnumerable<Row> rows,
-        Func<Row, T> by,
-        IComparer<T>? comparer = null
-    ) => IsDescending(request) ? rows.OrderByDescending(by, comparer) : rows.OrderBy(by, comparer);
+    /// <summary>The order of the response. Rows that tie are in ascending key order.</summary>
+    private static Comparer<Row> OrderOf(RangeRequest request)
+    {
+        var direction = IsDescending(request) ? -1 : 1;
+        return Comparer<Row>.Create(
+            (left, right) =>
+            {
+                var order = request.SortTarget switch
+                {
+                    RangeRequest.Types.SortTarget.Version => left.Version.CompareTo(right.Version),
+                    RangeRequest.Types.SortTarget.Create => left.Created.CompareTo(right.Created),
+                    RangeRequest.Types.SortTarget.Mod => left.Revision.CompareTo(right.Revision),
+                    RangeRequest.Types.SortTarget.Value => left.Value.Span.SequenceCompareTo(right.Value.Span),
+                    _ => left.Key.Span.SequenceCompareTo(right.Key.Span),
+                };
+                return order == 0 ? left.Key.Span.SequenceCompareTo(right.Key.Span) : order * direction;
+            }
+        );
+    }
 }

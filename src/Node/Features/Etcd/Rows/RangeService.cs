@@ -109,7 +109,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         var pace = call.BeginRead();
 
         // A step (a request that the node makes itself, as part of another call) needs its response in memory, and
-        // sorting needs all rows.
+        // so does sorting.
         if (call.IsStep || !RangeResponses.IsInKeyOrder(request))
         {
             var rejection = await RangeResponses.ReadAsync(response, rows, request, call, pace);
@@ -118,20 +118,38 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         }
 
         // Try to buffer the whole response. A rejection for lack of memory is ignored: it leaves the reader unfinished.
+        bool isBuffered;
         using (var reader = new RangeChunkReader(rows, request))
         {
             _ = await reader.ReadAsync(response, MaxBufferedBytes, call, pace);
             await pace.EndAsync();
-            if (reader.IsDone)
-            {
-                return Reply.Of(response);
-            }
+            isBuffered = reader.IsDone;
+        }
+
+        if (isBuffered)
+        {
+            // A slow client must not keep the view open.
+            rows.Dispose();
+            return await SendBufferedAsync(call, response);
         }
 
         // The response is too long to buffer, or got no memory. Discard what was read, and send it in chunks.
+        // If the call has waited for its memory, it keeps enough for a chunk that ends with a long row.
         response.Kvs.Clear();
-        call.Budget.Release();
+        call.Budget.RestartWithin(RangeChunkReader.ChunkBytes + call.Node.Options.EtcdMaxRequest);
         return await SendLongAsync(call, rows, request, response.Header);
+    }
+
+    private static async ValueTask<Reply> SendBufferedAsync(EtcdCall call, RangeResponse response)
+    {
+        var length = call.HasReservedResponse && GrpcStream.Matches(call.Http.Request) ? response.CalculateSize() : 0;
+        if (length <= ChunkedRangeWriter.SliceBytes)
+        {
+            return Reply.Of(response);
+        }
+
+        using var output = new ChunkedRangeWriter(call.Http.Http, length);
+        return await output.WriteInSlicesAsync(response) ? EtcdStatus.Ok : EtcdStatus.DeadlineExceeded;
     }
 
     private static async ValueTask<EtcdStatus> SendLongAsync(

@@ -11,6 +11,9 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// </summary>
 internal sealed class ChunkedRangeWriter : IDisposable
 {
+    /// <summary>About how much of a response in memory is sent at once.</summary>
+    public const int SliceBytes = 128 << 10;
+
     private readonly HttpContext _http;
     private readonly bool _isJson;
 
@@ -62,6 +65,36 @@ internal sealed class ChunkedRangeWriter : IDisposable
             _http.Abort();
             return false;
         }
+    }
+
+    /// <summary>
+    /// Sends a response that is in memory as a whole. Kestrel would send all of a single write before any other stream
+    /// of the connection, and so delay the events of watches.
+    /// </summary>
+    /// <returns>False when the client took too long, or is gone.</returns>
+    public async ValueTask<bool> WriteInSlicesAsync(RangeResponse response)
+    {
+        var slice = new RangeResponse();
+        var length = 0;
+        foreach (var row in response.Kvs)
+        {
+            if (length >= SliceBytes)
+            {
+                if (!await WriteAsync(slice))
+                {
+                    return false;
+                }
+
+                slice.Kvs.Clear();
+                length = 0;
+            }
+
+            slice.Kvs.Add(row);
+            length += row.Key.Length + row.Value.Length;
+        }
+
+        (slice.Header, slice.More, slice.Count) = (response.Header, response.More, response.Count);
+        return await WriteAsync(slice);
     }
 
     /// <inheritdoc/>

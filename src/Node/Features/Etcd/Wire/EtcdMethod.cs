@@ -47,11 +47,32 @@ internal abstract class EtcdMethod : RpcMethod
     /// </summary>
     public bool IndicatesUsage { get; set; }
 
+    /// <summary>
+    /// The status for the client of a call that has started. etcd's Go client takes <c>DeadlineExceeded</c> and
+    /// <c>Canceled</c> for the end of one attempt, and sends any call again. So a call that may have written ends as
+    /// etcd ends it: with <see cref="EtcdStatus.TimedOut"/>, after which that client never repeats a write.
+    /// </summary>
+    public EtcdStatus AtMostOnce(EtcdStatus status) =>
+        status.Code is StatusCode.DeadlineExceeded or StatusCode.Canceled && !IsStream && Kind != RequestKind.Read
+            ? EtcdStatus.TimedOut
+            : status;
+
+    /// <summary>Reads the request without waiting. A stream has none, because its handler reads for itself.</summary>
+    /// <returns>The request or the error; null if the request has not arrived completely.</returns>
+    public virtual (IMessage? Request, EtcdStatus? Fault)? TryReceive(IEtcdStream stream) => (null, null);
+
+    /// <summary>Waits for the request that <see cref="TryReceive"/> did not find.</summary>
+    public virtual ValueTask<(IMessage? Request, EtcdStatus? Fault)> ReceiveAsync(
+        IEtcdStream stream,
+        CancellationToken stop
+    ) => default;
+
     /// <summary>Handles a call.</summary>
     /// <param name="call">The call's context.</param>
     /// <param name="stream">Its messages.</param>
+    /// <param name="request">Its request; null for a stream.</param>
     /// <returns>Its status, with the message that is still to be written, if any.</returns>
-    public abstract ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream);
+    public abstract ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request);
 }
 
 /// <summary>A method with one request and one response.</summary>
@@ -59,14 +80,22 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     where T : class, IMessage<T>
 {
     /// <inheritdoc/>
-    public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
-        // If the complete request has arrived already, handle it without waiting. Otherwise the result is null.
-        stream.TryReadSingle(parser) switch
-        {
-            ({ } request, _) => RespondAsync(call, request),
-            (_, { } error) => new(error),
-            _ => ReceiveAsync(call, stream),
-        };
+    public override (IMessage? Request, EtcdStatus? Fault)? TryReceive(IEtcdStream stream) =>
+        stream.TryReadSingle(parser) is { } read ? (read.Message, read.Fault) : null;
+
+    /// <inheritdoc/>
+    public override async ValueTask<(IMessage? Request, EtcdStatus? Fault)> ReceiveAsync(
+        IEtcdStream stream,
+        CancellationToken stop
+    )
+    {
+        var (request, fault) = await stream.ReadSingleAsync(parser, stop);
+        return (request, request is null ? fault ?? EtcdStatus.NoMessage : null);
+    }
+
+    /// <inheritdoc/>
+    public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request) =>
+        RespondAsync(call, (T)request!);
 
     private ValueTask<Reply> RespondAsync(EtcdCall call, T request)
     {
@@ -81,27 +110,6 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
         new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));
-
-    /// <summary>
-    /// Waits for the request until the call's deadline, or until its client leaves, and then handles it.
-    /// </summary>
-    private async ValueTask<Reply> ReceiveAsync(EtcdCall call, IEtcdStream stream)
-    {
-        T? request;
-        using (call.Deadline.ExpireWith(call.Aborted))
-        {
-            (request, var error) = await stream.ReadAsync(parser, call.Deadline.Token);
-            if (request is null)
-            {
-                return error ?? EtcdStatus.NoMessage;
-            }
-
-            await stream.EndReadingAsync(call.Deadline.Token);
-        }
-
-        // The request may have taken long to arrive, so the caller's token is checked again first.
-        return call.Readmit() ?? await RespondAsync(call, request);
-    }
 }
 
 /// <summary>A method whose client or server may send any number of messages.</summary>
@@ -111,7 +119,7 @@ internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdSta
     public override bool IsStream => true;
 
     /// <inheritdoc/>
-    public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
+    public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request) =>
         // Snapshot is the only stream that is audited, and its request has no fields.
         Action is null
             ? await handler(call, stream)

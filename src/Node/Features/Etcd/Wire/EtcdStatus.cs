@@ -137,6 +137,12 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
         "etcdserver: bad leader transferee"
     );
 
+    /// <summary>The request has not arrived, so its client may send it again.</summary>
+    public static readonly EtcdStatus Stalled = new(
+        StatusCode.DeadlineExceeded,
+        $"raftcluster: no more of the request came for {EtcdLimits.MaxSilence.TotalSeconds} s"
+    );
+
     /// <summary>
     /// The write was applied, but the rows for its response can no longer be read. The client must treat the outcome as
     /// unknown.

@@ -16,6 +16,9 @@ internal interface IMessageMemory
     /// </summary>
     bool TryReserve(int length);
 
+    /// <summary>Like <see cref="TryReserve"/>, but waits for the memory.</summary>
+    ValueTask<bool> ReserveAsync(int length, CancellationToken stop);
+
     /// <summary>Records that this many more bytes were consumed from the stream.</summary>
     void CountConsumed(long bytes);
 
@@ -75,7 +78,7 @@ internal static class GrpcFrames
                 // Reserve the memory as soon as the length is known, before the message itself has arrived.
                 var rejection =
                     ValidatePrefix(isCompressed, length, encoding, maxLength)
-                    ?? (memory.TryReserve((int)length) ? null : EtcdStatus.TooManyRequests);
+                    ?? (await memory.ReserveAsync((int)length, stop) ? null : EtcdStatus.TooManyRequests);
                 if (rejection is not null)
                 {
                     input.AdvanceTo(buffer.Start);
@@ -87,7 +90,7 @@ internal static class GrpcFrames
                     return await DecodeAsync(input, buffer, (int)length, parser, maxLength, memory, stop);
                 }
 
-                // The body is incomplete. It holds memory now, so the wait for the rest has a timeout.
+                // The body is incomplete. It holds memory now, so the client must keep sending.
                 input.AdvanceTo(buffer.Start, buffer.End);
                 return read.IsCompleted
                     ? (null, _truncated)
@@ -161,6 +164,7 @@ internal static class GrpcFrames
     /// <summary>Writes the prefix of a message whose body follows in chunks.</summary>
     public static void WritePrefix(IBufferWriter<byte> output, int length)
     {
+        GrpcTraffic.Sent.Add(length);
         var prefix = output.GetSpan(PrefixLength);
         prefix[0] = NotCompressed;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
@@ -186,7 +190,7 @@ internal static class GrpcFrames
 
     private static readonly EtcdStatus _truncated = new(StatusCode.Internal, "grpc: the stream ended within a message");
 
-    /// <summary>Waits, with a timeout, for the rest of a message whose memory is reserved.</summary>
+    /// <summary>Waits for the rest of a message whose memory is reserved, for as long as bytes arrive.</summary>
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
         PipeReader input,
         MessageParser<T> parser,
@@ -198,11 +202,11 @@ internal static class GrpcFrames
         where T : class, IMessage<T>
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        limit.CancelAfter(EtcdLimits.MaxArrival);
         try
         {
             while (true)
             {
+                limit.CancelAfter(EtcdLimits.MaxSilence);
                 var read = await input.ReadAsync(limit.Token);
                 var buffer = read.Buffer;
                 if (buffer.Length >= PrefixLength + length)
@@ -219,14 +223,7 @@ internal static class GrpcFrames
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
-            return (
-                null,
-                new EtcdStatus(
-                    StatusCode.DeadlineExceeded,
-                    $"grpc: a message of {length} bytes began, "
-                        + $"and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"
-                )
-            );
+            return (null, EtcdStatus.Stalled);
         }
     }
 

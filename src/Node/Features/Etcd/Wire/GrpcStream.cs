@@ -98,6 +98,44 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => GrpcFrames.TryReadSingle(http.Request.BodyReader, parser, maxLength, this);
 
+    /// <inheritdoc/>
+    public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadSingleAsync<T>(
+        MessageParser<T> parser,
+        CancellationToken stop
+    )
+        where T : class, IMessage<T>
+    {
+        // ReadAsync times only the message itself, because a stream may be silent before and after one.
+        using var silence = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        try
+        {
+            silence.CancelAfter(EtcdLimits.MaxSilence);
+            var input = http.Request.BodyReader;
+            input.AdvanceTo((await input.ReadAtLeastAsync(GrpcFrames.PrefixLength, silence.Token)).Buffer.Start);
+            silence.CancelAfter(System.Threading.Timeout.Infinite);
+            var read = await ReadAsync(parser, stop);
+            if (read.Message is not null)
+            {
+                silence.CancelAfter(EtcdLimits.MaxSilence);
+                await EndReadingAsync(silence.Token);
+            }
+
+            return read;
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            return (null, EtcdStatus.Stalled);
+        }
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> ReserveAsync(int length, CancellationToken stop) =>
+        TryReserve(length)
+        || (
+            await bodies.WaitForMemoryAsync(http, _message!, length, _consumed, EtcdLimits.MaxMemoryWait, stop)
+            && TryReserve(length)
+        );
+
     /// <summary>
     /// Reserves memory for the next message, in place of the previous one; false if the budget rejects it.
     /// </summary>

@@ -23,6 +23,11 @@ internal interface IEtcdStream
     (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T>;
 
+    /// <summary>Reads the client's only message, for as long as its bytes arrive.</summary>
+    /// <returns>As <see cref="ReadAsync"/>.</returns>
+    ValueTask<(T? Message, EtcdStatus? Fault)> ReadSingleAsync<T>(MessageParser<T> parser, CancellationToken stop)
+        where T : class, IMessage<T> => ReadAsync(parser, stop);
+
     /// <summary>Waits until the client has finished sending. An earlier response would cut the call off.</summary>
     ValueTask EndReadingAsync(CancellationToken stop);
 

@@ -78,6 +78,11 @@ internal sealed class JsonStream(
         if (!http.Response.HasStarted)
         {
             http.Response.ContentType = "application/json";
+            if (isStream)
+            {
+                // A proxy that buffers the response would delay its messages.
+                http.Response.Headers["X-Accel-Buffering"] = "no";
+            }
         }
 
         var text = GatewayJson.Format(message);
@@ -150,7 +155,14 @@ internal sealed class JsonStream(
     {
         // Base64 takes 4 characters for every 3 bytes.
         var maxBodyLength = maxLength / 3 * 4;
-        var (status, body) = await bodies.ReceiveAsync(http, Call?.BudgetOwner, maxBodyLength, stop);
+        var (status, body) = await bodies.ReceiveAsync(
+            http,
+            Call?.BudgetOwner,
+            maxBodyLength,
+            EtcdLimits.MaxMemoryWait,
+            isJson: false,
+            stop
+        );
         switch (status)
         {
             case ReceiveStatus.TooLong:
@@ -158,10 +170,7 @@ internal sealed class JsonStream(
             case ReceiveStatus.OutOfMemory:
                 return EtcdStatus.TooManyRequests;
             case ReceiveStatus.Stalled:
-                return new EtcdStatus(
-                    StatusCode.DeadlineExceeded,
-                    $"raftcluster: the body began, and no more of it came for {bodies.MaxStall.TotalSeconds} s"
-                );
+                return EtcdStatus.Stalled;
         }
 
         _rest = body.ToArray();

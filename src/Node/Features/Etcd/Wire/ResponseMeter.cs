@@ -33,9 +33,13 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
 
     // The largest reservation that this caller can ever get; 0 until it is first needed.
     private long _largest;
+    private int _waits;
 
     /// <summary>Whether it has reserved something.</summary>
     public bool HasReservation => memory.Amount > 0;
+
+    /// <summary>Whether the last attempt to reserve failed only because other responses hold the memory.</summary>
+    public bool LacksMemory { get; private set; }
 
     /// <summary>The number of bytes that a row is charged.</summary>
     public static long SizeOf(KeyValue row) => RowCost + row.Key.Length + row.Value.Length;
@@ -56,6 +60,26 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
 
     /// <summary>Resets the count, and keeps the reservation for what comes next.</summary>
     public void Restart() => _charged = 0;
+
+    /// <summary>Resets the count. Of memory that it has waited for, it keeps enough for this size.</summary>
+    public void RestartWithin(long size)
+    {
+        memory.Resize(_waits > 0 ? Math.Min(memory.Amount, (size * _memoryFactor) + Step) : 0);
+        _charged = 0;
+    }
+
+    /// <summary>
+    /// Releases the memory, and waits for enough to build the response again. Its full size is not known, so from the
+    /// third time on it asks for twice what was rejected.
+    /// </summary>
+    /// <returns>False if it got none in time.</returns>
+    public ValueTask<bool> TryWaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken stop)
+    {
+        var amount = ++_waits > 2 ? Math.Max(_requested, Math.Min(2 * _requested, _largest)) : _requested;
+        LacksMemory = false;
+        Release();
+        return memory.TryResizeAsync(amount, timeout, time, stop);
+    }
 
     /// <summary>Releases the memory, and waits for the amount that was last rejected.</summary>
     public ValueTask WaitAsync(CancellationToken stop)
@@ -81,7 +105,7 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         if (size <= MemoryBudget.MaxSmallSize)
         {
             _requested = MemoryBudget.MaxSmallSize;
-            return memory.Amount >= _requested || memory.TryResize(_requested) ? null : EtcdStatus.TooManyRequests;
+            return memory.Amount >= _requested ? null : ReserveRequested();
         }
 
         if (_largest == 0)
@@ -100,6 +124,12 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         }
 
         _requested = Math.Min((size * _memoryFactor) + Step, _largest);
-        return memory.TryResize(_requested) ? null : EtcdStatus.TooManyRequests;
+        return ReserveRequested();
+    }
+
+    private EtcdStatus? ReserveRequested()
+    {
+        LacksMemory = !memory.TryResize(_requested);
+        return LacksMemory ? EtcdStatus.TooManyRequests : null;
     }
 }
