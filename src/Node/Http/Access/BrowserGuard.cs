@@ -73,7 +73,12 @@ internal sealed class BrowserGuard(
             return null;
         }
 
-        return RejectUnknownHost(headers.Host.ToString()) ?? RejectForeignPage(request);
+        // gRPC's clients send any text as their host. They are no browsers, which send Origin with every POST.
+        var isGrpcClient =
+            HttpMethods.IsPost(request.Method)
+            && headers.Origin.Count == 0
+            && request.ContentType?.StartsWith("application/grpc", StringComparison.Ordinal) == true;
+        return (isGrpcClient ? null : RejectUnknownHost(headers.Host.ToString())) ?? RejectForeignPage(request);
     }
 
     /// <summary>Blocks DNS rebinding, in which a page makes a name of its own resolve to this node.</summary>

@@ -16,6 +16,18 @@ internal sealed partial class Forwarder
 {
     private const int RelayChunkBytes = 32 << 10;
 
+    /// <summary>Kestrel's limit for the address and headers of a request, less what HTTP/2 itself adds.</summary>
+    private const int MaxHeadLength = 31 << 10;
+
+    private static readonly Problem _headTooLong = new(
+        ProblemCode.TooLarge,
+        $"the address and the headers have more than {MaxHeadLength} bytes, too many to forward; nothing was done",
+        "address"
+    )
+    {
+        Status = StatusCodes.Status414UriTooLong,
+    };
+
     /// <summary>Sends a request to the leader and relays its response.</summary>
     public ValueTask<Forwarded> SendAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline) =>
         NodeTrace.IsOn
@@ -39,6 +51,11 @@ internal sealed partial class Forwarder
         request.Content = content;
         CopyRequestHeaders(call, request, deadline.RemainingForLeader);
         NodeTrace.Propagate(request, call.Request.Headers);
+        if (HeadLengthOf(call, request) > MaxHeadLength)
+        {
+            await call.RejectAsync(_headTooLong);
+            return Forwarded.Answered;
+        }
 
         // A write continues even if its client disconnects. An idempotent request can simply run again, so it ends with
         // its client, or when this node is about to exit.
@@ -97,6 +114,18 @@ internal sealed partial class Forwarder
         }
 
         return Forwarded.Answered;
+    }
+
+    /// <summary>The length of the address and the headers, each of which counts 32 more bytes in HTTP/2.</summary>
+    private static int HeadLengthOf(Call call, HttpRequestMessage request)
+    {
+        var length = call.Target.Path.Length + call.Target.Query.Length + (call.Request.ContentType?.Length ?? 0);
+        foreach (var (name, values) in request.Headers.NonValidated)
+        {
+            length += name.Length + System.Text.Encoding.UTF8.GetByteCount(values.ToString()) + 32;
+        }
+
+        return length;
     }
 
     /// <summary>The outcome if the client must not get this response; null if the response is to be relayed.</summary>

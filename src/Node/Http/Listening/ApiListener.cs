@@ -70,8 +70,8 @@ internal sealed class ApiListener : IDisposable
         return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(handler), logging));
 
         // Besides TLS, a connection passes these filters. HandshakeLimiter bounds the memory of handshakes.
-        // AuthorityReader repairs a header that old etcd clients send. GatheredOutput batches HTTP/2 responses into
-        // fewer socket writes. MeteredInput charges buffered input to the memory budget.
+        // GatheredOutput batches HTTP/2 responses into fewer socket writes. MeteredInput charges buffered input to the
+        // memory budget.
         void ConfigureSecure(ListenOptions listen)
         {
             listen.Protocols = HttpProtocols.Http1AndHttp2;
@@ -81,7 +81,7 @@ internal sealed class ApiListener : IDisposable
             }
 
             BareServer.ConfigureTls(listen, protection, isSecure: true);
-            listen.Use(HandshakeLimiter.After).Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+            listen.Use(HandshakeLimiter.After).Use(GatheredOutput.Before);
 
             // isHttp2 is only a default. The meter uses the version that the handshake has negotiated.
             listen.Use(next => MeteredInput.Before(next, isHttp2: false, time));
@@ -94,7 +94,7 @@ internal sealed class ApiListener : IDisposable
             BareServer.ConfigureTls(listen, protection, isSecure: false);
             if (version == HttpProtocols.Http2)
             {
-                listen.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
+                listen.Use(GatheredOutput.Before);
             }
 
             listen.Use(next => MeteredInput.Before(next, isHttp2: version == HttpProtocols.Http2, time));
@@ -110,7 +110,13 @@ internal sealed class ApiListener : IDisposable
 
     private static KestrelServerOptions Options()
     {
-        var kestrel = new KestrelServerOptions { AddServerHeader = false };
+        var kestrel = new KestrelServerOptions
+        {
+            AddServerHeader = false,
+            // A proxy that ends TLS may pass on ":scheme: https". So nothing may trust a request's scheme.
+            AllowAlternateSchemes = true,
+            RequestHeaderEncodingSelector = static name => name == ":authority" ? AuthorityEncoding.Instance : null,
+        };
         // Accept URLs beyond our own limit (see Dispatcher), because Kestrel would reject them without an explanation.
         kestrel.Limits.MaxRequestLineSize = 16 * Dispatcher.MaxUrlLength;
         kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 2 * Dispatcher.MaxUrlLength;
@@ -122,8 +128,10 @@ internal sealed class ApiListener : IDisposable
         // Pings detect dead connections, because an etcd client's streams may be idle for days.
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromMinutes(1);
         kestrel.Limits.Http2.KeepAlivePingTimeout = TimeSpan.FromMinutes(1);
-        kestrel.Limits.Http2.InitialConnectionWindowSize = 4 << 20;
-        kestrel.Limits.Http2.InitialStreamWindowSize = 1 << 20;
+        // The budget of unread input bounds a connection. If its window did, uploads that wait for memory would use it
+        // up, and stop those that hold the memory.
+        kestrel.Limits.Http2.InitialConnectionWindowSize = 1 << 30;
+        kestrel.Limits.Http2.InitialStreamWindowSize = BodyReceiver.StreamWindow;
         return kestrel;
     }
 }

@@ -37,7 +37,6 @@ internal readonly record struct Http2FrameHeader(int PayloadLength, Http2FrameKi
     private const int FlagsOffset = 4;
     private const int StreamOffset = 5;
     private const byte PaddedFlag = 8;
-    private const byte PriorityFlag = 0x20;
 
     /// <summary>What a client sends before its first frame.</summary>
     public static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
@@ -47,9 +46,6 @@ internal readonly record struct Http2FrameHeader(int PayloadLength, Http2FrameKi
 
     /// <summary>Whether the first byte of the payload is the length of the padding at its end.</summary>
     public bool IsPadded => (Flags & PaddedFlag) != 0;
-
-    /// <summary>Whether a priority precedes the header fields.</summary>
-    public bool HasPriority => (Flags & PriorityFlag) != 0;
 
     /// <summary>Reads the header at the start of at least <see cref="Length"/> bytes.</summary>
     public static Http2FrameHeader Read(ReadOnlySpan<byte> bytes) =>

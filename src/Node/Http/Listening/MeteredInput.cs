@@ -37,7 +37,7 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
                     connection.Features.Get<WindowRefund>()!,
                     time
                 )
-                : new MeteredHeads(transport.Input, tracked);
+                : new MeteredHeads(new MissingLengthReader(transport.Input), tracked);
             connection.Transport = new DuplexPipe(metered, transport.Output);
             return next(connection);
         };

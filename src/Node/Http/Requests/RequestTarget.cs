@@ -30,6 +30,16 @@ internal readonly record struct RequestTarget(string Path, string Query)
         // A fragment does not belong in a request, and is not meant as a part of the key.
         var end = raw.IndexOf('#', StringComparison.Ordinal);
         raw = end < 0 ? raw : raw[..end];
+
+        // HTTP/2 lets text outside ASCII through, which could not be forwarded as it is.
+        if (!System.Text.Ascii.IsValid(raw))
+        {
+            raw = string.Concat(
+                raw.EnumerateRunes()
+                    .Select(static rune => rune.IsAscii ? rune.ToString() : Uri.EscapeDataString(rune.ToString()))
+            );
+        }
+
         var query = raw.IndexOf('?', StringComparison.Ordinal);
         return query < 0 ? new RequestTarget(raw, "") : new RequestTarget(raw[..query], raw[(query + 1)..]);
     }

@@ -138,6 +138,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         {
             UseProxy = false,
             AllowAutoRedirect = false,
+            // A request for the home site has its client's headers, which Kestrel has decoded as UTF-8.
+            RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.UTF8,
             ConnectTimeout = TimeSpan.FromSeconds(3),
             // So that names are resolved and certificates are checked again.
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),
