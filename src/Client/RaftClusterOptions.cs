@@ -69,7 +69,8 @@ public sealed record RaftClusterOptions
 
     /// <summary>
     /// How long a node may be silent, while another endpoint responds, before calls go elsewhere. The client probes the
-    /// node after half of this time. <see cref="Timeout.InfiniteTimeSpan"/> for no probes. Default: 1.2 seconds.
+    /// node after half of this time. With a single endpoint, it sends a read again after this time.
+    /// <see cref="Timeout.InfiniteTimeSpan"/> for neither. Default: 1.2 seconds.
     /// </summary>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(1200);
 

@@ -55,6 +55,38 @@ public sealed class SilenceTests : NodeTests
         Assert.True(isDone);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Read_at_a_single_endpoint_takes_the_first_response_of_its_copies(int responding)
+    {
+        var time = new VirtualTime(jumps: false);
+        var script = new Script();
+        var copies = new System.Collections.Concurrent.ConcurrentQueue<TaskCompletionSource<HttpResponseMessage>>();
+        script.Afterwards(_ =>
+        {
+            var copy = new TaskCompletionSource<HttpResponseMessage>();
+            copies.Enqueue(copy);
+            return copy.Task;
+        });
+        using var client = script.Client(time, Script.N1);
+
+        var reading = client.GetAsync("a", new ReadOptions { Patience = Hour }, Cancellation);
+        await EndToEnd.Cluster.Eventually.HoldsAsync(
+            "three copies are open",
+            () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(1));
+                return copies.Count == 3;
+            }
+        );
+        copies.ElementAt(responding).SetResult(Script.Response(404, "", "text/plain", [("Raft-Node", "n1")]));
+
+        Assert.Null((await reading).Row);
+        Assert.Equal(3, copies.Count);
+    }
+
     [Fact]
     public async Task Lock_wait_leaves_a_node_that_responds_but_has_no_leader()
     {

@@ -44,7 +44,11 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
         try
         {
             using var request = Request(call, endpoint, body, limits);
-            using var response = await transport.SendAsync(request, endpoint, timer);
+            using var response = await (
+                IsHedged(call, endpoint, limits)
+                    ? SendHedgedAsync(call, endpoint, request, limits, timer.Token)
+                    : transport.SendAsync(request, endpoint, timer)
+            );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
             return parsed with { SentAt = timer.StartedAt };
         }
@@ -75,6 +79,35 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
         {
             return new Attempt.Lost($"the connection broke: {Reason(broken)}", broken);
         }
+    }
+
+    /// <summary>
+    /// Whether it is a read that should get a prompt response from the only endpoint. That may be a load balancer,
+    /// where probes can't find the silent node. A blocking call has no second thread for a copy.
+    /// </summary>
+    private bool IsHedged(Call call, Uri endpoint, AttemptLimits limits) =>
+        call is { Kind: CallKind.Read, SendsWaitHeader: true, TargetWithin: null }
+        && limits.AbandonsSilentNode
+        && Timeouts.Of(options.SilenceTimeout) < limits.Idle
+        && !monitor.HasAlternative(endpoint)
+        && !BlockingCalls.IsEnabled;
+
+    private Task<HttpResponseMessage> SendHedgedAsync(
+        Call call,
+        Uri endpoint,
+        HttpRequestMessage first,
+        AttemptLimits limits,
+        CancellationToken cancellation
+    )
+    {
+        // A read has no body, so its copies need no disposal.
+        var copies = 0;
+        return HedgedRead.SendAsync(
+            end => transport.Http.SendAsync(copies++ == 0 ? first : Request(call, endpoint, body: null, limits), end),
+            options.SilenceTimeout,
+            options.Time,
+            cancellation
+        );
     }
 
     private HttpRequestMessage Request(Call call, Uri endpoint, TrackedContent? body, AttemptLimits limits)

@@ -2,6 +2,7 @@ import { isOtherHistory } from '../errors.js'
 import { type Attempt, type Call, isWrite, jsonOf, type Owner, type Reply, targetOf } from './call.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
+import { hedged } from './hedge.js'
 import { claimsOf } from './jwt.js'
 import { Nodes } from './nodes.js'
 import { isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
@@ -50,11 +51,14 @@ export class Dispatcher {
   readonly status: Status
   readonly session = new Session()
   readonly timeout: number
+  readonly #silenceTimeout: number
   readonly #fetch: typeof fetch
 
   constructor(options: ClientOptions) {
     const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
+
+    this.#silenceTimeout = silenceTimeout
 
     // A browser's fetch fails if it is called as a method of another object.
     this.#fetch = (target, init) => (send ?? fetch)(target, init)
@@ -178,7 +182,11 @@ export class Dispatcher {
     const hasPreflight = isBrowser && new URL(node).origin !== location.origin
     if (hasPreflight) headers.set('Cache-Control', 'no-cache, no-store')
     const init = { method, headers, body: body as BodyInit, cache: hasPreflight ? 'default' : 'no-store' } as const
-    return exchange.run(signal => this.#fetch(url, { ...init, signal }), streams, call.hasProgress)
+    const send = (signal: AbortSignal) => this.#fetch(url, { ...init, signal })
+
+    // A single URL may be a load balancer, where probes can't find the silent node.
+    const isHedged = this.nodes.all.length === 1 && !isWrite(call) && !call.waits
+    return exchange.run(isHedged ? hedged(send, this.#silenceTimeout) : send, streams, call.hasProgress)
   }
 
   #observe(call: Call, reply: Reply, sent: string | undefined): void {

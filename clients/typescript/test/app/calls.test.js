@@ -86,6 +86,21 @@ for (const [name, probe] of [
   })
 }
 
+test('a read leaves a silent node behind a load balancer', async () => {
+  const { client, sent } = scripted([silent, silent, ok()], { nodes: 'http://a', silenceTimeout: 20 })
+  await client.kv.get('k')
+  assert.deepEqual(sent.map(({ signal }) => signal.aborted), [true, true, false])
+})
+
+test('a slow read outlasts its copies', async () => {
+  let finish
+  const slow = () => new Promise(resolve => finish = resolve)
+  const last = init => (finish(ok()()), silent(init))
+  const { client, sent } = scripted([slow, silent, last], { nodes: 'http://a', silenceTimeout: 20 })
+  await client.kv.get('k')
+  assert.deepEqual(sent.map(({ signal }) => signal.aborted), [false, true, true])
+})
+
 for (const [name, response] of [['its node responds to probes', ok()], ['no node responds to probes', lost]]) {
   test(`a slow call continues while ${name}`, async () => {
     let [probes, finish] = [0]

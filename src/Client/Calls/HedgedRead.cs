@@ -1,0 +1,71 @@
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Sends a read again while no response has begun, and takes the first response. A load balancer passes each copy to
+/// another node, so a silent one costs little. The earlier copies stay open, because the read may only be slow.
+/// </summary>
+internal static class HedgedRead
+{
+    /// <summary>A cluster of five nodes works with two silent ones.</summary>
+    private const int MaxCopies = 3;
+
+    /// <summary>Returns the first response, or throws the first failure.</summary>
+    /// <param name="send">Sends one copy, and completes when the headers of its response have arrived.</param>
+    /// <param name="silence">How long to wait before the next copy.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="cancellation">Cancels all copies.</param>
+    internal static async Task<HttpResponseMessage> SendAsync(
+        Func<CancellationToken, Task<HttpResponseMessage>> send,
+        TimeSpan silence,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        var copies = new List<(Task<HttpResponseMessage> Response, CancellationTokenSource End)>();
+        Task<HttpResponseMessage>? first = null;
+        try
+        {
+            while (first is null)
+            {
+                var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+                copies.Add((send(end.Token), end));
+                using var next = new CancellationTokenSource(
+                    copies.Count < MaxCopies ? silence : Timeout.InfiniteTimeSpan,
+                    time
+                );
+                var any = Task.WhenAny(copies.Select(static copy => copy.Response));
+                await ((Task)any.WaitAsync(next.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                first = any.IsCompleted ? await any : null;
+            }
+
+            return await first;
+        }
+        finally
+        {
+            foreach (var (response, end) in copies)
+            {
+                if (response == first)
+                {
+                    end.Dispose();
+                }
+                else
+                {
+                    _ = DiscardAsync(response, end);
+                }
+            }
+        }
+    }
+
+    private static async Task DiscardAsync(Task<HttpResponseMessage> response, CancellationTokenSource end)
+    {
+        using (end)
+        {
+            await end.CancelAsync();
+            await ((Task)response).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (response.IsCompletedSuccessfully)
+            {
+                (await response).Dispose();
+            }
+        }
+    }
+}
