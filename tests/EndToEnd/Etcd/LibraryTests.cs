@@ -12,8 +12,14 @@ public sealed class LibraryTests(SharedCluster shared) : SharedClusterTests(shar
     public async Task That_of_Python_works()
     {
         Tool.Require("/usr/lib/python3/dist-packages/etcd3/__init__.py", "Debian's package python3-etcd3");
-        var port = Cluster.Nodes[1].Settings.Http.Port;
-        Assert.Equal("done\n", await Tool.RunAsync("/usr/bin/python3", [Tool.File("client.py"), $"{port}"]));
+        Assert.Equal("done\n", await RunPythonAsync("client.py"));
+    }
+
+    [Fact]
+    public async Task That_of_Python_for_the_gateway_works()
+    {
+        Tool.Require("/usr/lib/python3/dist-packages/etcd3gw/__init__.py", "Debian's package python3-etcd3gw");
+        Assert.Equal("done\n", await RunPythonAsync("gateway.py"));
     }
 
     [Fact]
@@ -25,4 +31,7 @@ public sealed class LibraryTests(SharedCluster shared) : SharedClusterTests(shar
         );
         Assert.Equal("done\n", await Tool.RunAsync("node", [Tool.File("client.mjs"), Cluster.Endpoints]));
     }
+
+    private Task<string> RunPythonAsync(string program) =>
+        Tool.RunAsync("/usr/bin/python3", [Tool.File(program), string.Join(',', Cluster.Authorities)]);
 }

@@ -1,10 +1,12 @@
-"""What programs do with python3-etcd3, each step checked. Usage: client.py PORT"""
+"""What programs do with python3-etcd3, each step checked. Usage: client.py HOST:PORT,HOST:PORT,…"""
 
 import sys
 
 import etcd3
 
-client = etcd3.client(host="127.0.0.1", port=int(sys.argv[1]))
+# gRPC takes a list of addresses, to which the library appends the last port. All of it becomes the calls' :authority.
+addresses, port = sys.argv[1].rsplit(":", 1)
+client = etcd3.client(host=f"ipv4:{addresses}", port=int(port))
 assert client.status().version.startswith("3."), client.status()
 assert len(list(client.members)) == 3
 
