@@ -186,8 +186,10 @@ internal sealed class AppendStream
             reply = await Peer.AppendAsync(request, append.IsBypass, _leader.Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
-        catch (MemberUnavailableException lost)
+        catch (Exception lost)
+            when (lost is MemberUnavailableException or OperationCanceledException or ObjectDisposedException)
         {
+            // However a request ends, it must leave the window. Otherwise the next probe would wait for ever.
             lock (_gate)
             {
                 _window.OnFailure(append, isTimeout: lost.InnerException?.InnerException is OperationCanceledException);
