@@ -1,5 +1,3 @@
-using RaftCluster.Node.Consensus;
-
 namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>

@@ -11,7 +11,6 @@ using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Client;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Platform.Security;
