@@ -22,7 +22,7 @@ export interface RaftClusterReplicationOptions<T> extends Partial<RxOptions<T>> 
   table: string
   /** A row's key is this prefix and the document's primary key. */
   prefix?: string
-  /** Only downloads, as for a viewer. A change of the collection is never sent, and a download may undo it. */
+  /** Only downloads, as for a viewer. A change of the collection is not sent, and is refused as `forbidden`. */
   readOnly?: boolean
   /** Allows a collection that has another table or prefix too. All its documents are then copied to this one. */
   copyDocuments?: boolean
@@ -50,6 +50,7 @@ export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T
 function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterReplication<Row> {
   const { client, collection, table, prefix = '', onRefused = warn, ...rest } = options
   const { readOnly = false, copyDocuments = false, ...rxOptions } = rest
+  if (readOnly && copyDocuments) throw new RangeError('readOnly copies no documents. Use a collection of its own.')
   const rows = `${table}/${prefix}`
   const end = new AbortController()
   const remote = new Remote(client.dispatcher, table, prefix, end.signal)
@@ -71,14 +72,15 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
       return replication.internalReplicationState
     },
   }
-  const pusher = new Pusher(device)
+  const pusher = new Pusher(device, readOnly)
   const puller = new Puller(device, pusher)
 
   // RxDB pulls again while a batch is full, so a size of 1 has it pull until nothing comes.
   const replication = replicateRxCollection<Row, Checkpoint>({
     replicationIdentifier: `raftcluster:${rows}`, ...rxOptions, collection,
     pull: { handler: checkpoint => puller.pull(checkpoint), batchSize: 1, stream$ },
-    push: readOnly ? undefined : { handler: pushed => pusher.push(() => pushed) },
+    // Without a handler, RxDB neither records which rows it has pulled nor protects any document from a pull.
+    push: { handler: pushed => pusher.push(() => pushed) },
   })
   replication.canceled$.subscribe(isCanceled => {
     if (isCanceled) end.abort()

@@ -20,7 +20,7 @@ export class Pusher {
   /** False once it is known that no document waits for space. */
   #mayWait = true
 
-  constructor(device: Device) {
+  constructor(device: Device, isReadOnly: boolean) {
     this.#device = device
     this.#uploads = new Uploads(device.remote, new Store('s', () => device.state()), {
       isStopped: () => device.replication().isStopped(),
@@ -28,7 +28,7 @@ export class Pusher {
         this.#amend(ids, ({ doc, assumed }) => ({ doc, assumed, base: rowOf(device, doc), isSent: true })),
       onDoubt: ids => this.#amend(ids, note => ({ ...note, isInDoubt: true })),
     })
-    this.#writer = new Writer(device.remote, this.#uploads, device.collection.schema.primaryPath)
+    this.#writer = new Writer(device.remote, this.#uploads, device.collection.schema.primaryPath, isReadOnly)
   }
 
   /** Finishes the upload that an earlier run or attempt has left without a response. */

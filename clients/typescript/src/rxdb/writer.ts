@@ -10,11 +10,13 @@ export class Writer {
   readonly #remote: Remote
   readonly #uploads: Uploads
   readonly #primary: string
+  readonly #isReadOnly: boolean
 
-  constructor(remote: Remote, uploads: Uploads, primary: string) {
+  constructor(remote: Remote, uploads: Uploads, primary: string, isReadOnly: boolean) {
     this.#remote = remote
     this.#uploads = uploads
     this.#primary = primary
+    this.#isReadOnly = isReadOnly
   }
 
   async write(changes: Write[]): Promise<Refusals> {
@@ -59,6 +61,10 @@ export class Writer {
    */
   async #upload(changes: Write[]): Promise<Refusals> {
     const remote = this.#remote
+    if (this.#isReadOnly) {
+      const detail = 'the replication has readOnly'
+      return new Map(changes.map(({ id }) => [id, { code: 'forbidden', ...remote.locate(id), columns: [], detail }]))
+    }
     const { merging } = remote.definition ?? await remote.readDefinition()
     const conflicts: Refusals = new Map()
     const rebased = await Promise.all(changes.map(async change => {

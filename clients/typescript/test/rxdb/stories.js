@@ -282,6 +282,31 @@ assert.deepEqual(await request('GET', '/v1/tables/full/rows/ada/b'), { title: 'm
 assert.deepEqual([forbidden.refused, waiting.refused], [['forbidden:mine'], ['quota-exceeded:mine']])
 assert.deepEqual(viewer.targets.filter(target => target.endsWith('/uploads')), [])
 
+// A viewer who becomes an editor gets what she has missed, and her edits arrive. Her earlier change stays a draft.
+await request('PUT', '/v1/tables/roles', {})
+for (const id of 'abcd') await request('PUT', `/v1/tables/roles/rows/ada/${id}`, { title: 'v1' })
+const role = { readOnly: true }
+const promoted = await device('promoted', 'roles', 'ada/', role)
+await allShow('a=v1 b=v1 c=v1 d=v1', promoted)
+await promoted.todos.insert({ id: 'e', title: 'draft' })
+await until(async () => (await promoted.replication.refused()).length > 0)
+await promoted.replication.cancel()
+await request('DELETE', '/v1/tables/roles/rows/ada/a')
+await request('PUT', '/v1/tables/roles/rows/ada/b', { title: 'v2' })
+role.readOnly = false
+promoted.start()
+await promoted.patch('c', { title: 'mine' })
+await (await promoted.todos.findOne('d').exec()).remove()
+await allShow('b=v2 c=mine e=draft', promoted)
+await promoted.replication.awaitInSync()
+const titlesOf = async table => (await request('GET', `/v1/tables/${table}/rows`)).items.map(({ value }) => value.title)
+assert.deepEqual([await titlesOf('roles'), promoted.refused], [['v2', 'mine'], ['forbidden:draft']])
+
+// A list that is only read can't join a collection that has other rows.
+const beside = { client: promoted.client, collection: promoted.todos, table: 'roles', copyDocuments: true }
+assert.throws(() => replicateRaftCluster({ ...beside, prefix: 'list/', readOnly: true }), /a collection of its own/)
+await promoted.todos.database.close()
+
 // A collection goes to no second prefix, neither at once nor in a later run, unless the app says so.
 const second = { client: waiting.client, collection: waiting.todos, table: 'full', prefix: 'bob/' }
 assert.throws(() => replicateRaftCluster(second), /belongs to full\/ada\//)
