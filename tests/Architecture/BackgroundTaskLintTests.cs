@@ -6,7 +6,16 @@ namespace RaftCluster.Tests.Architecture;
 public sealed partial class BackgroundTaskLintTests
 {
     // These fields keep a result for callers, who await it and so get its exception.
-    private static readonly string[] _awaitedByCallers = ["_newest", "_lookup", "_usage", "_spare", "_attempt"];
+    private static readonly string[] _awaitedByCallers =
+    [
+        "_newest",
+        "_lookup",
+        "_usage",
+        "_spare",
+        "_attempt",
+        "_lastSent",
+        "_written",
+    ];
 
     [Fact]
     public void Tasks_that_nobody_awaits_start_through_their_owner() =>

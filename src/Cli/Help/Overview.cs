@@ -105,7 +105,6 @@ internal static class Overview
         var named = _groups.SelectMany(static group => group.Commands).Select(static line => line.Name).ToHashSet();
         output.WriteLine(root.Description);
         output.WriteLine("Usage: raftctl COMMAND [options]");
-        output.WriteLine();
         output.WriteLine("Commands:");
         foreach (var (title, lines) in _groups)
         {
