@@ -115,7 +115,12 @@ public sealed class SubscriptionCommandTests
         var replaced = PromptOf(node);
         Assert.Equal(ExitCodes.Ok, await replaced.RunAsync(["--timeout", "2m", "subscription", .. create]));
         Assert.Contains("which changed format, keyColumn", replaced.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", replaced.Error, StringComparison.Ordinal);
         Assert.Equal(made, await DefinitionAsync());
+
+        var queue = PromptOf(node);
+        Assert.Equal(ExitCodes.Ok, await queue.RunAsync("--timeout", "2m", "subscription", "create", "paid"));
+        Assert.Contains("signing secret and headers are deleted", queue.Error, StringComparison.Ordinal);
 
         async Task<string> DefinitionAsync() =>
             (await node.GetAsync("/v1/subscriptions/paid")).Json.GetProperty("definition").GetRawText();

@@ -71,6 +71,27 @@ public sealed class DefineTests
         Assert.Equal(1, (await client.Tables.GetAsync("t", cancellation: Cancellation))!.MaxRows);
     }
 
+    [Theory]
+    [InlineData("""{"w":2,"ttl":"720h"}""", """{"w":1,"r":1,"sloppy":true,"ttl":"720h"}""")]
+    [InlineData("""{"ttl":"never"}""", """{"w":1,"r":1,"sloppy":true}""")]
+    [InlineData("""{"ttl":"5s"}""", null)]
+    [InlineData("""{"ttl":"1800s"}""", null)]
+    [InlineData("{}", null)]
+    public async Task Default_ttl_is_raised_and_never_lowered(string stated, string? sent)
+    {
+        const string Stored = """{"key":"given","leaderless":{"w":1,"r":1,"sloppy":true,"ttl":"30m"}}""";
+        await using var node = await Cli.FakeNode.StartAsync();
+        _ = node.On("GET", "/v1/tables/t", 200, Stored, ("ETag", "\"3\""))
+            .On("PUT", "/v1/tables/t", 200, """{"revision":5}""", ("ETag", "\"5\""));
+        using var client = new RaftClusterClient(new Uri(node.Url));
+
+        var definition = Encoding.UTF8.GetBytes($$"""{"leaderless":{{stated}} }""");
+        _ = await client.Tables.DefineAsync("t", definition, cancellation: Cancellation);
+
+        var body = node.Requests.Last().Body;
+        Assert.Equal(sent, body.Length == 0 ? null : JsonNode.Parse(body)!["leaderless"]!.ToJsonString());
+    }
+
     [Fact]
     public async Task Definition_of_a_shared_table_states_its_sites()
     {

@@ -225,6 +225,7 @@ public sealed partial class TableTests : IDisposable
         using var client = _script
             .Json(200, """{"key":"revision"}""", ("ETag", "\"5\""))
             .Problem(409, "table-conflict", "not-applied", retryable: false)
+            .Json(200, """{"key":"revision"}""", ("ETag", "\"5\""))
             .Problem(412, "precondition-failed", "not-applied", retryable: false, ("ETag", "\"5\""))
             .Json(200, """{"revision":9,"deleted":true}""")
             .Problem(404, "absent", "not-applied", retryable: false)

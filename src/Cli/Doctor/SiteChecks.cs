@@ -143,7 +143,7 @@ internal static class SiteChecks
         var what = FormattableString.Invariant($"the sharing of {ended.Table} ended at {ended.At:u}");
         const string Advice = "Its writes no longer reach other sites. To share it again: raftctl table share";
         return ended.Implied
-            ? Warning($"{what}, by a definition without sites", $"{Advice}. To confirm the end, state \"sites\":[].")
+            ? Warning($"{what}, by a definition without sites", $"{Advice}. To confirm the end: raftctl table unshare")
             : new Finding(Severity.Note, Check, Node: null, what, Advice);
     }
 

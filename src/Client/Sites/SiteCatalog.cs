@@ -219,11 +219,11 @@ public sealed class SiteCatalog
 
     /// <summary>
     /// The definition that ends a sharing: an empty list of sites, and none of the settings that only a shared table
-    /// has. A table that is not shared stays as it is.
+    /// has. For a table that is not shared, the empty list confirms an earlier end. The table kv accepts no list.
     /// </summary>
     private static TableDefinition Unshared(TableDefinition found) =>
         found.Sites is null
-            ? found
+            ? found with { Sites = found.Name == "kv" ? null : [] }
             : found with
             {
                 Sites = [],

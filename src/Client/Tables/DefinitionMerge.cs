@@ -128,11 +128,20 @@ internal static class DefinitionMerge
             ("sites", JsonArray existing, JsonArray specified) => MergeSites(existing, specified),
             // The rows' homes may have moved since the program was built.
             ("home", _, _) => found,
-            // An operator may have tuned the quorums, and a merge that only adds leaves them alone.
+            // An operator may have tuned the quorums, and a merge that only adds leaves them alone. It takes a longer
+            // default TTL, because rows would otherwise expire before the program expects it.
+            ("leaderless", JsonObject existing, JsonObject specified) when onlyAdds && RaisesTtl(existing, specified) =>
+                MergeLeaderless(existing, new JsonObject { ["ttl"] = specified["ttl"]!.DeepClone() }),
             ("leaderless", _, _) when onlyAdds => found,
             ("leaderless", JsonObject existing, JsonObject specified) => MergeLeaderless(existing, specified),
             _ => requested,
         };
+
+    /// <summary>Whether the program specifies a longer default TTL. A table without one has the longest.</summary>
+    private static bool RaisesTtl(JsonObject found, JsonObject requested) =>
+        found["ttl"] is { } stored
+        && requested["ttl"] is { } specified
+        && (Is(specified, "never") || TimeOf(specified) > TimeOf(stored));
 
     /// <summary>Applies the quorums and other settings that the program specifies, and keeps the rest.</summary>
     private static JsonObject MergeLeaderless(JsonObject found, JsonObject requested)
@@ -250,7 +259,7 @@ internal static class DefinitionMerge
     }
 
     /// <summary>Returns a definition's columns by name, in order; null if it has none or they are malformed.</summary>
-    private static OrderedDictionary<string, JsonObject>? ColumnsOf(JsonObject definition)
+    internal static OrderedDictionary<string, JsonObject>? ColumnsOf(JsonObject definition)
     {
         if (definition["columns"] is not JsonArray list)
         {

@@ -60,7 +60,7 @@ public partial class TableCatalog
             // Write only if the definition is still the one that was read, or is still missing.
             var unchanged = revision is { } read ? Precondition.AtRevision(read) : Precondition.Absent;
             var json = Encoding.UTF8.GetBytes(merged.ToJsonString());
-            var result = await ReplaceAsync(name, json, writeOptions with { When = unchanged }, cancellation);
+            var result = await ReplaceAsync(name, json, writeOptions with { When = unchanged }, query: "", cancellation);
             if (result is DefineResult.Defined defined)
             {
                 return defined with { Kept = [.. differing.Union(defined.Kept)] };
@@ -72,6 +72,47 @@ public partial class TableCatalog
                 return result;
             }
         }
+    }
+
+    /// <summary>
+    /// Replaces a definition. If the write names a revision and the table is shared, the request states <c>sites</c>:
+    /// none if the caller has read the definition (at <paramref name="readAt"/>) and removed them, else the table's.
+    /// </summary>
+    private async Task<DefineResult> ReplaceStatingSitesAsync(
+        string name,
+        ReadOnlyMemory<byte> definition,
+        long? readAt,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
+    {
+        var start = definition.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
+        if (
+            options is not { When.NamesRevision: true }
+            || name == "kv"
+            || DefinitionMerge.Read(definition.Span[start..]) is not { } requested
+            || requested.ContainsKey("sites")
+            || requested["leaderless"] is not null
+            || await ReadDefinitionAsync(name, options.Patience, cancellation) is not ({ } stored, var revision)
+            || stored["sites"] is null
+        )
+        {
+            return await ReplaceAsync(name, definition, options, query: "", cancellation);
+        }
+
+        var endsSharing = readAt is not null && readAt == revision;
+        if (endsSharing)
+        {
+            requested["sites"] = new JsonArray();
+        }
+        else
+        {
+            StatedSharing.Inherit(stored, requested);
+        }
+
+        var json = Encoding.UTF8.GetBytes(requested.ToJsonString());
+        var result = await ReplaceAsync(name, json, options, query: "", cancellation);
+        return result is DefineResult.Defined defined && !endsSharing ? StatedSharing.Report(defined) : result;
     }
 
     /// <summary>Reads a table's current definition and its revision. Both are null if there is no such table.</summary>

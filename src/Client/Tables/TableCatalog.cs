@@ -34,8 +34,8 @@ public partial class TableCatalog
     /// versions may start in any order, and none removes a column, or narrows one, that another has added.
     /// </summary>
     /// <remarks>
-    /// An existing table keeps what an operator may have set: its <see cref="TableDefinition.Leaderless"/> settings,
-    /// its homes and its sites. A quota is raised, but never lowered. <see cref="DefineResult.Defined.Kept"/> lists the
+    /// An existing table keeps what an operator may have set: its quorums, replicas, homes and sites. A quota or a
+    /// default time to live is raised, but never lowered. <see cref="DefineResult.Defined.Kept"/> lists the
     /// settings that differ, and <see cref="ApplyAsync"/> overrides them. A definition that was read from
     /// the cluster, or one written with <see cref="Precondition.AtRevision"/>, replaces the existing one, as
     /// <see cref="ReplaceAsync(string, TableDefinition, WriteOptions?, CancellationToken)"/> does. For <c>kv</c>, only
@@ -93,8 +93,8 @@ public partial class TableCatalog
     ) => MergeAsync(name, definition, options, onlyAdds: true, cancellation);
 
     /// <summary>
-    /// Creates a table, or adds the columns, sites and quotas that it lacks. An existing table keeps all its
-    /// <see cref="TableDefinition.Leaderless"/> settings, and a quota may be raised but never lowered. So the
+    /// Creates a table, or adds the columns, sites and quotas that it lacks. An existing table keeps its quorums and
+    /// replicas, and a quota or a default time to live may be raised but never lowered. So the
     /// definition supplies initial values, which an operator may change. <see cref="DefineResult.Defined.Kept"/> lists
     /// those that differ.
     /// </summary>
@@ -135,6 +135,11 @@ public partial class TableCatalog
     /// Creates a table, or replaces its definition exactly. Columns that the definition lacks are dropped with their
     /// values. The change is rejected unless existing rows remain readable.
     /// </summary>
+    /// <remarks>
+    /// A definition without <see cref="TableDefinition.Sites"/> keeps a table shared. An empty list ends the sharing.
+    /// So does a definition that was read from the cluster, has lost its sites, and is written with
+    /// <see cref="Precondition.AtRevision"/>.
+    /// </remarks>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns and keys.</param>
     /// <param name="options">The precondition on the current definition.</param>
@@ -150,7 +155,9 @@ public partial class TableCatalog
     )
     {
         ArgumentNullException.ThrowIfNull(definition);
-        return ReplaceAsync(name, Json(definition), options, cancellation);
+        return definition is { Revision: { } readAt, Sites: null } && options is { When.NamesRevision: true }
+            ? ReplaceStatingSitesAsync(name, Json(definition), readAt, options, cancellation)
+            : ReplaceAsync(name, Json(definition), options, cancellation);
     }
 
     /// <summary>Like the other overload, with the definition as raw JSON.</summary>
@@ -163,7 +170,7 @@ public partial class TableCatalog
         ReadOnlyMemory<byte> definition,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => ReplaceAsync(name, definition, options, query: "", cancellation);
+    ) => ReplaceStatingSitesAsync(name, definition, readAt: null, options, cancellation);
 
     /// <summary>
     /// Replaces a definition. With <paramref name="force"/>, this site overrules a lost site, as when it takes over the

@@ -173,11 +173,13 @@ internal static class SubscriptionCreateCommand
     )
     {
         var changed = "";
+        var endsWebhook = false;
         if (await subscription.GetAsync(context.Cancellation) is { } existing)
         {
             var stored = JsonNode.Parse(existing.Json)!["definition"]!.AsObject();
             definition = merges ? DefinitionJson.Merge(stored, definition) : definition;
             changed = string.Join(", ", DefinitionJson.Differences(stored, definition));
+            endsWebhook = stored["push"] is not null && definition["push"] is null;
             if (changed.Length > 0 && !mayReplace)
             {
                 return context.Fail(
@@ -195,6 +197,14 @@ internal static class SubscriptionCreateCommand
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the definition was replaced, which changed {changed}. To keep what the options do not "
                     + "specify, add --or-change."
+            );
+        }
+
+        if (endsWebhook)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                "raftctl: the webhook is now a queue, and its signing secret and headers are deleted. To push again, "
+                    + "specify --url and each --header, and give the receiver the new secret."
             );
         }
 

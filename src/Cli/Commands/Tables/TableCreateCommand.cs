@@ -147,7 +147,14 @@ internal sealed class TableCreateCommand
         if (context.Parsed.GetValue(_definition) is { } argument)
         {
             var json = await ReadDefinitionAsync(context, argument);
-            var replaced = await client.Tables.ReplaceAsync(table, json, options, context.Cancellation);
+            if (await RemovesSitesAsync(client, table, json, options.When, context.Cancellation))
+            {
+                var unshared = JsonNode.Parse(json)!.AsObject();
+                unshared["sites"] = new JsonArray();
+                json = Encoding.UTF8.GetBytes(unshared.ToJsonString());
+            }
+
+            var replaced = await client.Tables.ReplaceAsync(table, WithoutReport(json), options, context.Cancellation);
             return await TableReport.PrintAsync(context, table, replaced);
         }
 
@@ -170,8 +177,26 @@ internal sealed class TableCreateCommand
     {
         var isBarePath = File.Exists(argument) && argument is not ("-" or ['@' or '{', ..]);
         var source = isBarePath ? $"@{argument}" : argument;
-        var json = await InputValue.ReadObjectAsync(context.Terminal, source, "the definition", context.Cancellation);
-        return WithoutReport(json);
+        return await InputValue.ReadObjectAsync(context.Terminal, source, "the definition", context.Cancellation);
+    }
+
+    /// <summary>Whether a definition was read at the revision of <c>--if-match</c>, and has lost its sites.</summary>
+    private static async Task<bool> RemovesSitesAsync(
+        RaftClusterClient client,
+        string table,
+        byte[] json,
+        Precondition condition,
+        CancellationToken cancellation
+    )
+    {
+        var definition = JsonNode.Parse(json)!.AsObject();
+        var current = new ReadOptions { Consistency = Consistency.Linearizable };
+        return !definition.ContainsKey("sites")
+            && definition["revision"] is JsonValue member
+            && member.TryGetValue<long>(out var revision)
+            && revision > 0
+            && condition == Precondition.AtRevision(revision)
+            && await client.Tables.GetAsync(table, current, cancellation) is { Sites: not null };
     }
 
     /// <summary>Applies the options to the table's current definition.</summary>

@@ -10,7 +10,16 @@ const FAILING_S = 3600;
 const SHARE_OF_HOLD = 0.8;
 
 /** @param sites the response to `GET /v1/sites` */
-export function siteFindings(add, { items, unlinked, backlogLimitMs }) {
+export function siteFindings(add, { items, unlinked, unshared = [], backlogLimitMs }) {
+  for (const { table } of unshared.filter(ended => ended.implied)) {
+    add(
+      'warning',
+      `unshared-${table}`,
+      `A definition without sites has ended the sharing of ${table}, so its writes no longer reach other sites.`,
+      'Share it again, or confirm the end.',
+      raftctl('table unshare', table),
+    );
+  }
   for (const name of unlinked) {
     add(
       'warning',

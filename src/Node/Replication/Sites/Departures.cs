@@ -103,7 +103,8 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
-        _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), stop);
+        var isImplied = head.LeftTables?.Any(left => left.Name == table.Name && left.IsImplied) == true;
+        _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), isImplied, stop);
         return true;
     }
 
@@ -220,7 +221,7 @@ internal sealed class Departures(LocalSite local)
                     table,
                     SitesDefinition.Without(current, site.Name, self.Name)
                 );
-                _ = await local.DefineAsync(table.Name, table, newDefinition, stop);
+                _ = await local.DefineAsync(table.Name, table, newDefinition, left.IsImplied, stop);
             }
         }
     }
@@ -231,11 +232,19 @@ internal sealed class Departures(LocalSite local)
     /// </summary>
     /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
-    public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
+    /// <param name="findTable">Finds a local table; null if it was dropped.</param>
+    public static ImmutableArray<LeftTable>? FindLeft(
+        SiteRow site,
+        HashSet<string> shared,
+        Func<string, Table?> findTable
+    )
     {
         var left = site
             .Copied.Where(copy => !shared.Contains(copy.Table))
-            .Select(static copy => new LeftTable(copy.Table, copy.RemoteBase))
+            .Select(copy => new LeftTable(copy.Table, copy.RemoteBase)
+            {
+                IsImplied = findTable(copy.Table)?.Definition.SharingEnd is { IsImplied: true },
+            })
             .ToImmutableArray();
         return left.IsEmpty ? null : left;
     }

@@ -76,17 +76,25 @@ internal sealed partial record LocalSite(
 
     /// <summary>Writes a definition, unless the table has changed since it was read.</summary>
     /// <returns>The table afterwards.</returns>
+    public Task<Table?> DefineAsync(string table, Table? known, TableDefinition definition, CancellationToken stop) =>
+        DefineAsync(table, known, definition, isEndImplied: false, stop);
+
+    /// <summary>
+    /// Like the other overload. <paramref name="isEndImplied"/> says that another site has ended the sharing by a
+    /// definition without <c>sites</c>, so that this site warns of it too.
+    /// </summary>
     public async Task<Table?> DefineAsync(
         string table,
         Table? known,
         TableDefinition definition,
+        bool isEndImplied,
         CancellationToken stop
     )
     {
         var put = new Operation.Put(
             SystemTables.Tables,
             Encoding.UTF8.GetBytes(table),
-            DefinitionWriter.Stored(SharingChange.RecordEnd(known?.Definition, definition, Now, isImplied: false)),
+            DefinitionWriter.Stored(SharingChange.RecordEnd(known?.Definition, definition, Now, isEndImplied)),
             SystemTables.ContentType
         );
 

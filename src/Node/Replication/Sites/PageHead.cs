@@ -125,4 +125,10 @@ internal sealed record OtherSharing(ulong Base, long Edition);
 /// <summary>A table that a site has left.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="RequesterBase">The id (base origin) of its sharing at the requesting site.</param>
-internal sealed record LeftTable(string Name, [property: JsonPropertyName("base")] ulong RequesterBase);
+internal sealed record LeftTable(string Name, [property: JsonPropertyName("base")] ulong RequesterBase)
+{
+    /// <summary>Whether a definition ended the sharing there by omitting <c>sites</c>.</summary>
+    [JsonPropertyName("implied")]
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsImplied { get; init; }
+}

@@ -70,7 +70,7 @@ internal sealed partial class SitePageBuilder
         // confirms none of its revisions, and reports no table as copied.
         var hasNewId = requester.Id != requesterId;
         var pulled = hasNewId ? requester with { Position = 0, Copied = [], Mark = null } : requester;
-        _head = BuildHead(self, pulled, sharedWithOthersOnly, clock);
+        _head = BuildHead(self, pulled, sharedWithOthersOnly, definitions, clock);
     }
 
     /// <summary>
@@ -107,11 +107,13 @@ internal sealed partial class SitePageBuilder
     /// <param name="self">This site.</param>
     /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
     /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
+    /// <param name="definitions">Finds tables.</param>
     /// <param name="clock">The cluster's clock.</param>
     private PageHead BuildHead(
         OwnSite self,
         SiteRow pulled,
         IEnumerable<Table> sharedWithOthersOnly,
+        Definitions definitions,
         TimeProvider clock
     )
     {
@@ -149,7 +151,8 @@ internal sealed partial class SitePageBuilder
             ],
             LeftTables = Departures.FindLeft(
                 pulled,
-                [.. _tables.Keys, .. sharedWithOthersOnly.Select(static table => table.Name)]
+                [.. _tables.Keys, .. sharedWithOthersOnly.Select(static table => table.Name)],
+                name => definitions.Find(_rows, name, _rows.Position.Revision)
             ),
         };
     }

@@ -95,6 +95,22 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Reader_repeats_a_definition_of_0_4_0_that_names_its_owner()
+    {
+        var ops = await TokenAsync("ops", "write");
+        var stated = """{"owner":"ops",""" + Queue[1..];
+        await _node.ExpectAsync(201, "PUT", One, stated, ops);
+        await _node.StoreOwnerAsync(One.Split('/')[^1], """{"token":"ops","hasQuota":false,"hasOwnIds":true}""");
+
+        await _node.ExpectAsync(200, "PUT", One, stated, _reader);
+        await _node.ExpectAsync(200, "POST", $"{One}/take", null, _reader);
+
+        await _node.ExpectAsync(200, "PUT", One, stated, ops);
+        var rejected = await _node.ExpectAsync(403, "POST", $"{One}/take", null, _reader);
+        Assert.Contains("can then no longer take its events", rejected.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Reader_uses_what_it_made_or_was_given()
     {
         await _node.ExpectAsync(201, "PUT", One, Queue, _reader);

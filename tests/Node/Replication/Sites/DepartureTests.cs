@@ -106,6 +106,25 @@ public sealed class DepartureTests
     }
 
     [Fact]
+    public async Task Doctor_warns_of_an_implied_end_at_each_site_until_it_is_confirmed_there()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+
+        await us.SendAsync("PUT", Table, "{}", $"If-Match: {(await us.GetAsync(Table))["ETag"]}");
+        await HasSitesAsync(eu, "");
+
+        foreach (var site in (Http.TestNode[])[us, eu])
+        {
+            Assert.Equal(Severity.Warning, Assert.Single(await EndedSharingsAsync(site)).Severity);
+            var prompt = new Prompt { Endpoints = site.Self.Url.ToString() };
+            Assert.Equal(0, await prompt.RunAsync("--timeout", "2m", "table", "unshare", "t"));
+            Assert.Equal(Severity.Note, Assert.Single(await EndedSharingsAsync(site)).Severity);
+        }
+    }
+
+    [Fact]
     public async Task Doctor_shows_an_ended_sharing_at_both_sites_for_a_day()
     {
         await using var eu = await StartAsync("eu");

@@ -60,7 +60,7 @@ internal static class SubscriptionChecks
             ProblemCode.Forbidden,
             $"subscription '{name}' belongs to the token '{owner.Token}', and '{caller.Name}' may not write its rows: "
                 + $"an administrator can hand it over with 'raftctl subscription create {name} --or-change --owner "
-                + $"{caller.Name}'"
+                + $"{caller.Name}'. Other tokens that only read can then no longer take its events"
         );
     }
 

@@ -177,8 +177,12 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         if (stored is not null && (input.Owner ?? stored.Token) == stored.Token)
         {
-            // Naming the creator makes it the only reader that may take events.
-            return input.Owner is null || stored.IsExclusive ? null : stored with { IsStated = true };
+            // Naming the creator makes it the only reader that may take events. Another reader may repeat such a
+            // definition, but that changes nothing.
+            var mayManage =
+                SubscriptionChecks.AuthorizeUse(request.Caller, Name, input.Definition, stored, SubscriptionUse.Manage)
+                is null;
+            return input.Owner is null || stored.IsExclusive || !mayManage ? null : stored with { IsStated = true };
         }
 
         var token = input.Owner ?? request.Caller?.Name;
