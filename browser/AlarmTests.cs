@@ -33,6 +33,23 @@ public sealed class AlarmTests
     }
 
     [Fact]
+    public async Task Sharing_that_ended_by_omission_raises_an_alarm()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var sites = JsonNode.Parse(await stage.ReadAsync("/v1/sites"))!;
+        sites["unshared"] = JsonNode.Parse("""[{"table":"orders","at":"2020-01-01T00:00:00Z","implied":true}]""");
+        await stage.Page.RouteAsync(
+            url => url.Contains("/v1/sites?", StringComparison.Ordinal),
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = sites.ToJsonString() })
+        );
+
+        await stage.ShowAsync(stage.Leader);
+
+        await Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = "sharing of orders" })).ToBeVisibleAsync();
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Reports_of_the_nodes_raise_their_alarms()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

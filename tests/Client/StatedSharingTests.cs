@@ -79,7 +79,18 @@ public sealed class StatedSharingTests
     {
         var prompt = new Prompt { Endpoints = site.Self.Url.ToString() };
         var revision = ((long)read["revision"]!).ToString(CultureInfo.InvariantCulture);
-        string[] words = ["--timeout", "2m", "table", "create", "t", "--definition", definition, "--if-match", revision];
+        string[] words =
+        [
+            "--timeout",
+            "2m",
+            "table",
+            "create",
+            "t",
+            "--definition",
+            definition,
+            "--if-match",
+            revision,
+        ];
         Assert.True(await prompt.RunAsync(words) == 0, prompt.Error);
     }
 }

@@ -223,7 +223,10 @@ public sealed class SiteCatalog
     /// </summary>
     private static TableDefinition Unshared(TableDefinition found) =>
         found.Sites is null
-            ? found with { Sites = found.Name == "kv" ? null : [] }
+            ? found with
+            {
+                Sites = found.Name == "kv" ? null : [],
+            }
             : found with
             {
                 Sites = [],

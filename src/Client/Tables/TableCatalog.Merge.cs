@@ -60,7 +60,16 @@ public partial class TableCatalog
             // Write only if the definition is still the one that was read, or is still missing.
             var unchanged = revision is { } read ? Precondition.AtRevision(read) : Precondition.Absent;
             var json = Encoding.UTF8.GetBytes(merged.ToJsonString());
-            var result = await ReplaceAsync(name, json, writeOptions with { When = unchanged }, query: "", cancellation);
+            var result = await ReplaceAsync(
+                name,
+                json,
+                writeOptions with
+                {
+                    When = unchanged,
+                },
+                query: "",
+                cancellation
+            );
             if (result is DefineResult.Defined defined)
             {
                 return defined with { Kept = [.. differing.Union(defined.Kept)] };

@@ -106,7 +106,7 @@ public sealed class DepartureTests
     }
 
     [Fact]
-    public async Task Doctor_warns_of_an_implied_end_at_each_site_until_it_is_confirmed_there()
+    public async Task Doctor_warns_of_an_implied_end_at_each_site_until_confirmed()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
