@@ -55,6 +55,7 @@ public sealed class LintTests
             // These pace their load.
             "tests/Consensus/Elections/Load.cs",
             "tests/Consensus/Membership/RandomMembershipTests.cs",
+            "tests/Consensus/SlowLinkTests.cs",
             "tests/EndToEnd/Cluster/TestCluster.cs",
             "tests/EndToEnd/EtcdImportTests.cs",
             "tests/EndToEnd/Security/SecureClusterTests.cs",
