@@ -33,7 +33,7 @@ internal static class EtcdLimits
     /// <summary>How long a client may send nothing while a message is due.</summary>
     public static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a call waits for memory, unless its client's deadline is earlier.</summary>
+    /// <summary>How long a call waits for memory or a turn, unless its client's deadline is earlier.</summary>
     public static readonly TimeSpan MaxMemoryWait = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a client may take to read a long response. It must read at least 64 KiB per second.</summary>

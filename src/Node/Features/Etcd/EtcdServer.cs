@@ -276,8 +276,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
         // A stream outlives the deadline below, and ends only at its client's own timeout.
         using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
+        var halfOfRun = EtcdLimits.MaxWait / 2;
         ResponseMeter? budget = null;
-        while (true)
+        for (var runs = 0; ; runs++)
         {
             // The deadline bounds the waits of one run: by what is left of the client's timeout, or by MaxWait.
             var left = clientTimeout - api.Time.GetElapsedTime(startedAt);
@@ -285,21 +286,24 @@ internal sealed class EtcdServer(Http.HttpServices api)
             var call = CreateCall(http, credentials, deadline, budget, streamLimit?.Token ?? http.Aborted);
 
             // The caller's token may have ended during a wait.
-            var hasWaited = arrived is null || budget is not null;
+            var hasWaited = arrived is null || runs > 0;
             var reply =
                 (hasWaited ? call.Readmit() : null)
                 ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < EtcdLimits.MaxWait);
 
-            // A call whose response got no memory has changed nothing. It waits without its rows, and runs again.
+            // A call that got no memory, or no turn in most of a run, has changed nothing. It runs again.
             budget = call.UsedBudget;
             var elapsed = api.Time.GetElapsedTime(startedAt);
-            var memoryWait = Within(clientTimeout - elapsed, EtcdLimits.MaxMemoryWait - elapsed);
-            if (
-                method.IsStream
-                || budget is not { LacksMemory: true }
-                || reply.Status != EtcdStatus.TooManyRequests
-                || !await budget.TryWaitAsync(memoryWait, api.Time, http.Aborted)
-            )
+            var waitLeft = Within(clientTimeout - elapsed, EtcdLimits.MaxMemoryWait - elapsed);
+            var runsAgain =
+                !method.IsStream
+                && reply.Status == EtcdStatus.TooManyRequests
+                && (
+                    budget is { LacksMemory: true }
+                        ? await budget.TryWaitAsync(waitLeft, api.Time, http.Aborted)
+                        : method.AccessesRows && waitLeft > halfOfRun && deadline.Remaining < halfOfRun
+                );
+            if (!runsAgain)
             {
                 return reply with { Status = method.AtMostOnce(reply.Status) };
             }

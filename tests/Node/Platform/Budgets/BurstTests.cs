@@ -1,4 +1,6 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Budgets;
@@ -82,6 +84,25 @@ public sealed class BurstTests : IAsyncLifetime
 
         Assert.All(await Task.WhenAll(puts), static put => Assert.Equal(201, put.Status));
         Assert.All(await Task.WhenAll(calls), static status => Assert.Equal(EtcdStatus.Ok, status));
+    }
+
+    [Fact]
+    public async Task A_put_of_etcd_waits_for_its_turn_longer_than_one_run()
+    {
+        var throttle = _node.Services.WriteThrottle;
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var other = new InternalRequest(_node.Services);
+        var holding = throttle.RunAsync(other, 16 << 20, () => release.Task, () => false, deadline);
+        var put = _client.FailAsync("KV/Put", Put("b", Length));
+        await Eventually.HoldsAsync("it waits", () => throttle.Waiting == 1);
+
+        TestClock.Current.Advance(EtcdLimits.MaxWait * 0.8);
+        await Eventually.HoldsAsync("it waits again, or has ended", () => throttle.Waiting == 1 || put.IsCompleted);
+        release.SetResult(true);
+
+        Assert.True(await holding);
+        Assert.Equal(EtcdStatus.Ok, await put);
     }
 
     [Fact]
