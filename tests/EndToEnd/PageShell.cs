@@ -15,7 +15,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// </summary>
 internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 {
-    private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf "];
+    private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf ", "date "];
 
     private readonly Dictionary<string, string> _numbers = [];
     private readonly Dictionary<string, int> _ports = [];

@@ -94,7 +94,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             return null;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var current = Notes.LastGeneratedKeyOf(rows);
         var isPast =
             key.Length == RevisionDigits
