@@ -49,12 +49,6 @@ internal sealed record OwnSite(
     /// </summary>
     public long? SetBackTime { get; init; }
 
-    /// <summary>
-    /// When this cluster took its name, in microseconds since 1970; null if that is not recorded. Earlier writes under
-    /// that name are those of a lost cluster that this one replaces.
-    /// </summary>
-    public long? NamedTime { get; init; }
-
     /// <summary>The key of its row. It is no valid site name.</summary>
     public static ReadOnlySpan<byte> Key => "$own"u8;
 
@@ -69,7 +63,7 @@ internal sealed record OwnSite(
     /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
     /// its identity.
     /// </summary>
-    public static OwnSite For(string name, ulong cluster, OwnSite? known, long? now = null)
+    public static OwnSite For(string name, ulong cluster, OwnSite? known)
     {
         var id = SiteIds.New(name);
 #if CHAOS
@@ -78,7 +72,7 @@ internal sealed record OwnSite(
 #endif
         if (known?.Name != name)
         {
-            return new OwnSite(name, id, Lineage: id, Cluster: cluster) { NamedTime = now };
+            return new OwnSite(name, id, Lineage: id, Cluster: cluster);
         }
 
         return known.Cluster == cluster

@@ -75,7 +75,7 @@ internal sealed partial class SiteService
         }
 
         // Generate the new id, and store it unless the row has changed meanwhile.
-        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, _local.Now));
+        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self));
         var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction

@@ -277,28 +277,6 @@ public sealed class ReturningSiteTests
         Assert.Equal(own.Id, OwnOf(us).Id);
     }
 
-    [Fact, Long]
-    public async Task Site_that_replaces_a_lost_one_delivers_none_of_its_writes()
-    {
-        await using var eu = await StartAsync("eu");
-        await using (var lost = await StartAsync("us"))
-        {
-            await ShareAsync("""{"sites":["eu","us"]}""", eu, lost);
-            await lost.SetAsync("old", Ten);
-            await eu.SeesAsync("old", Ten);
-        }
-
-        await eu.WriteAsync("DELETE", "/v1/sites/us");
-        await using var us = await StartAsync("us");
-        await us.WriteAsync("PUT", "/v1/subscriptions/jobs", "{}");
-        await LinkAsync(eu, us);
-        await us.SeesAsync("old", Ten);
-        await us.SetAsync("new", Ten);
-
-        var taken = await us.SendAsync("POST", "/v1/subscriptions/jobs/take?wait=1m");
-        Assert.Equal("new", taken.Json.GetProperty("events")[0].GetProperty("key").GetString());
-    }
-
     [Fact]
     public async Task Restored_copy_talks_to_no_site_until_it_is_named()
     {
