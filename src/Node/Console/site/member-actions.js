@@ -1,0 +1,154 @@
+// The actions on members, each with the question that the page asks first.
+
+import { post } from './api.js';
+import { number } from './format.js';
+import { quorum } from './health.js';
+import { state } from './watch.js';
+
+export function actsOf(node, leader, member) {
+  const acts = [];
+  const { id } = node;
+  if (leader && !node.isLeader && node.role === 'voter' && node.view) {
+    acts.push(handOver(leader, node));
+  }
+  if (!leader && node.view && node.role === 'voter' && node.view.failover === 'manual') {
+    acts.push({
+      name: 'failover',
+      label: 'Make it lead',
+      title: `Make ${id} the leader?`,
+      yes: 'Let it stand',
+      run: `raftctl failover --to ${id}`,
+      says: [
+        `${id} stands for election. It wins only with the votes of a majority, ` +
+          `and only if it lacks nothing that a majority has.`,
+      ],
+      does: () => post('POST', '/v1/cluster/failover', { to: id }),
+      done: `${id} leads.`,
+    });
+  }
+  if (node.view?.drained) {
+    acts.push({
+      name: 'undrain',
+      label: 'End draining',
+      title: `Let ${id} lead again?`,
+      yes: 'End draining',
+      run: `raftctl node undrain ${id}`,
+      says: [`${id} may stand for election again. The current leader stays, unless its priority is lower.`],
+      does: () => post('POST', '/v1/cluster/undrain', { node: id }),
+      done: `${id} is no longer drained.`,
+    });
+  } else if (node.view) {
+    acts.push({
+      name: 'drain',
+      label: 'Drain',
+      title: `Drain ${id}?`,
+      yes: 'Drain it',
+      run: `raftctl node drain ${id}`,
+      says: [
+        node.isLeader
+          ? `${id} leads: it hands over first, and writes wait for milliseconds.`
+          : `${id} does not lead, and will not until draining is ended.`,
+        'It keeps its replica and counts for the quorum. Its readiness check fails, ' +
+          'so that load balancers send it no requests.',
+      ],
+      does: () => post('POST', '/v1/cluster/drain', { node: id }),
+      done: `${id} is drained.`,
+    });
+  }
+  return [...acts, ...roleActs(node, member), removal(node)];
+}
+
+export function handOver(leader, node) {
+  return {
+    name: 'lead',
+    label: 'Hand over to it',
+    title: node ? `Hand over to ${node.id}?` : 'Hand over to the best follower?',
+    yes: 'Hand over',
+    run: `raftctl leader transfer${node ? ` ${node.id}` : ''}`,
+    says: [
+      `${leader.id} stops taking writes, waits until ${node?.id ?? 'the best follower'} has ` +
+        `everything, and lets it be elected.`,
+      'Writes wait for some milliseconds meanwhile; none is lost. If it fails, the old leader stays.',
+    ],
+    does: () => post('POST', '/v1/cluster/leader?wait=10s', node ? { to: node.id } : {}),
+    saysDone: answer => `${answer.leader?.id ?? 'Another node'} leads now, in term ${number(answer.term)}.`,
+  };
+}
+
+export function setPriority(id, priority) {
+  return {
+    title: `Give ${id} the priority ${priority}?`,
+    yes: 'Set it',
+    run: `raftctl member set ${id} --priority ${priority}`,
+    says: [
+      'If a healthy voter then has a higher priority than the leader, the leader hands over to it within seconds.',
+      'The first priority raises the state version to 7. Earlier releases can’t run in this cluster afterwards.',
+    ],
+    does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { priority }),
+    done: `${id} has the priority ${priority}.`,
+  };
+}
+
+function roleActs(node, member) {
+  const { id } = node;
+  if (node.role === 'learner') {
+    return [
+      {
+        name: 'promote',
+        label: 'Give it a vote',
+        title: `Give ${id} a vote?`,
+        yes: 'Promote it',
+        run: `raftctl member promote ${id}`,
+        says: [
+          `${id} becomes a voter; from then on it counts for the quorum.`,
+          member?.promote === 'never'
+            ? 'It was meant to be a read replica for good.'
+            : 'It is rejected while it lacks too much.',
+        ],
+        does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'voter' }),
+        done: `${id} has a vote.`,
+      },
+    ];
+  }
+  return [
+    {
+      name: 'demote',
+      label: 'Take its vote',
+      title: `Take the vote of ${id}?`,
+      yes: 'Demote it',
+      run: `raftctl member demote ${id}`,
+      says: [`${id} keeps its replica and no longer counts: ${afterwards(node)}`],
+      danger: true,
+      does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'learner' }),
+      done: `${id} is a learner.`,
+    },
+  ];
+}
+
+function removal(node) {
+  const { id } = node;
+  return {
+    name: 'remove',
+    label: 'Remove',
+    title: `Remove ${id} for good?`,
+    yes: 'Remove the member',
+    run: `raftctl member remove ${id}`,
+    danger: true,
+    says: [
+      `${id} is no member any more, and its node stops itself. ` +
+        `Its data folder stays where it is and can’t be used in this cluster again.`,
+      ...(node.isLeader ? [`${id} leads: it hands over first.`] : []),
+      ...(node.role === 'voter' ? [`It no longer counts: ${afterwards(node)}`] : []),
+    ],
+    does: () => post('DELETE', `/v1/members/${encodeURIComponent(id)}`),
+    done: `${id} is removed.`,
+  };
+}
+
+/** What is left of the quorum when a voter is not one any more. */
+function afterwards(node) {
+  const rest = quorum(state.nodes.map(each => (each.id === node.id ? { ...each, role: 'learner' } : each)));
+  const none = rest.spare === 0 ? 'no more can fail.' : 'nothing could be written; it will be rejected.';
+  const spare = rest.spare > 0 ? `${rest.spare} more can fail.` : none;
+  return `then ${rest.up} of ${rest.voters} voters work and ${rest.needed} are needed, so ${spare}`;
+}
