@@ -51,7 +51,9 @@ public sealed class OidcProviderTests
         await cluster.StartAllAsync();
         await AssertEachNodeAcceptsAsync(before);
         await AssertEachNodeAcceptsAsync(after);
-        var unknown = new TestKey("key-3").Sign($$"""{"iss":"{{provider.Url}}","exp":4102444800}""");
+        var unknown = new TestKey("key-3").Sign(
+            $$"""{"iss":"{{provider.Url}}","aud":"raft","sub":"bob","exp":4102444800}"""
+        );
         Assert.Equal("not-caught-up", (await SendAsync(cluster.Nodes[0], unknown, "GET /v1/whoami")).Code);
 
         var shown = (await cluster.RaftctlAsync(Admin, "issuer", "show", "shop")).Succeeds().Out;
