@@ -1,3 +1,7 @@
+using System.Buffers.Text;
+using System.Text;
+using RaftCluster.StateMachine.Json;
+
 namespace RaftCluster.StateMachine;
 
 /// <summary>The most that one operation can add to a row.</summary>
@@ -7,6 +11,10 @@ namespace RaftCluster.StateMachine;
 /// <param name="Replaces">Whether that takes the place of the row's value.</param>
 public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, long Bytes, bool Replaces)
 {
+    // About what a lock's row has beside its texts.
+    private const int LockOverhead = 128;
+    private const int GuardOverhead = 32;
+
     /// <summary>The growth of each row that a transaction may write, in either branch.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     public static IEnumerable<RowGrowth> Of(ReadOnlySpan<byte> transaction) =>
@@ -32,10 +40,28 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
             Operation.Add add => new(
                 add.Table,
                 add.Key,
-                (add.Column?.Length ?? 0) + add.Amount.Length,
+                (add.Column?.Length ?? 0) + WrittenOutLength(add.Amount.Span),
                 Replaces: false
             ),
             Operation.MergeRow merge => new(merge.Table, merge.Touches()[0].Start, merge.Record.Length, Replaces: true),
+            Operation.AcquireLock acquire => new(
+                acquire.Table,
+                Encoding.UTF8.GetBytes(acquire.Name),
+                LockOverhead + Encoding.UTF8.GetByteCount(acquire.Owner) + acquire.Guards.Sum(LengthOf),
+                Replaces: false
+            ),
             _ => null,
         };
+
+    private static int LengthOf(Guard guard) =>
+        GuardOverhead + guard.Table.Length + Encoding.UTF8.GetByteCount(guard.Prefix);
+
+    // A sum is stored without an exponent.
+    private static long WrittenOutLength(ReadOnlySpan<byte> number)
+    {
+        var at = number.IndexOfAny((byte)'e', (byte)'E');
+        return at >= 0 && Utf8Parser.TryParse(number[(at + 1)..], out int exponent, out _)
+            ? number.Length + Math.Min(Math.Abs((long)exponent), DecimalText.MaximumDigits)
+            : number.Length;
+    }
 }

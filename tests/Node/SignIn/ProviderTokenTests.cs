@@ -78,6 +78,16 @@ public sealed class ProviderTokenTests : SignInFixture
     }
 
     [Fact]
+    public async Task Only_a_type_of_another_known_purpose_is_rejected()
+    {
+        await DefineAsync();
+
+        await ExpectAsync(200, "GET /v1/whoami", Key.Sign(Claims(), "{'typ':'vnd.shop.session+jwt'}"));
+        await AssertRejectedAsync("purpose", Key.Sign(Claims(), "{'typ':'application/secevent+jwt'}"));
+        await AssertRejectedAsync("purpose", Key.Sign(Claims(), "{'typ':'DPoP+JWT'}"));
+    }
+
+    [Fact]
     public async Task Issuer_with_a_token_type_takes_no_other()
     {
         await DefineAsync("{'tokenType':'at+jwt'}");

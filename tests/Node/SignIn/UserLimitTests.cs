@@ -101,6 +101,52 @@ public sealed class UserLimitTests : SignInFixture
 
         var refused = Assert.Single(upload.Json.GetProperty("refused").EnumerateArray());
         Assert.Equal(("ada/1", "too-large"), (refused.Text("key"), refused.Text("code")));
+        Assert.StartsWith("quota-exceeded: ", refused.Text("detail"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Upload_counts_defaults_and_generated_values()
+    {
+        await ExpectAsync(
+            201,
+            "PUT /v1/tables/typed {'columns':[{'name':'id','type':'string','default':'uuid'},"
+                + $"{{'name':'text','type':'string','default':'{_sixty}'}}]}}"
+        );
+        await DefineAsync("{'rules':[{'role':'write','on':['typed/{sub}/'],'maxBytes':300}]}");
+        var writes = Enumerable
+            .Range(0, 9)
+            .Select(at => $"{{'id':'{at}','rows':[{{'table':'typed','key':'ada/{at}','value':{{}}}}]}}");
+
+        await ExpectAsync(200, $"POST /v1/uploads {{'writes':[{string.Join(',', writes)}]}}", Jwt());
+
+        Assert.Equal(2, (await ExpectAsync(200, "GET /v1/tables/typed/rows")).Json.GetProperty("items").GetArrayLength());
+    }
+
+    [Theory]
+    [InlineData("a", 0)]
+    [InlineData("b", 1)]
+    public async Task Upload_to_a_full_scope_may_shorten_a_member_but_add_none(string member, int refused)
+    {
+        await DefineAsync(Quota);
+        var stored = $"{{'a':'{new string('y', 85)}'}}";
+        await ExpectAsync(201, $"PUT /v1/tables/notes/rows/ada/1 {stored}", Jwt());
+        var seen = member == "a" ? stored : "{}";
+        var row = $"{{'table':'notes','key':'ada/1','base':{seen},'value':{{'{member}':'{_sixty}'}}}}";
+
+        var upload = await ExpectAsync(200, $"POST /v1/uploads {{'writes':[{{'id':'1','rows':[{row}]}}]}}", Jwt());
+
+        Assert.Equal(refused, upload.Json.GetProperty("refused").GetArrayLength());
+    }
+
+    [Fact]
+    public async Task Exponents_locks_and_guards_count_by_what_they_store()
+    {
+        await DefineAsync("{'rules':[{'role':'write','on':['kv/{sub}/','$locks/{sub}/'],'maxBytes':250}]}");
+
+        await ExpectAsync(507, "POST /v1/txn {'then':[{'op':'add','key':'ada/n','by':1e300}]}", Jwt());
+        await ExpectAsync(507, $"PUT /v1/locks/ada/1?owner=a&guard=ada/{_sixty}{_sixty}", Jwt());
+        Assert.InRange((await SendAsync($"PUT /v1/locks/ada/2?ttl=1h&owner={_sixty}", Jwt())).Status, 200, 201);
+        await ExpectAsync(507, $"PUT /v1/locks/ada/3?ttl=1h&owner={_sixty}", Jwt());
     }
 
     [Fact]
@@ -126,6 +172,18 @@ public sealed class UserLimitTests : SignInFixture
 
         await ExpectAsync(status, renewal, Jwt());
         await ExpectAsync(403, renewal, Jwt("{'sub':'bob'}"));
+    }
+
+    [Fact]
+    public async Task Empty_lease_of_a_user_is_closed_to_the_others()
+    {
+        await DefineAsync("{'rules':[{'role':'write','on':['kv/{sub}/'],'leases':true}]}");
+        var lease = (await ExpectAsync(201, "POST /v1/leases {'ttl':'1h'}", Jwt())).Json.GetProperty("id");
+        var bob = Jwt("{'sub':'bob'}");
+
+        await ExpectAsync(403, $"GET /v1/leases/{lease}", bob);
+        await ExpectAsync(403, $"PUT /v1/kv/bob/1?lease={lease} x", bob);
+        await ExpectAsync(200, $"PUT /v1/leases/{lease}", Jwt());
     }
 
     private async Task RaftctlAsync(string line)

@@ -79,7 +79,13 @@ internal sealed class LeaseScopes
         var isCreator = isRecordedAsScopes
             ? CoversScopes(caller, creator)
             : creator is [var only] && only == CreatorPrefix + caller.Name;
-        if (isRecordedAsScopes && !isCreator)
+
+        // The id of a lease is easy to guess, so a user's empty lease would be open to all users of the same provider.
+        var isOfSameIssuer =
+            caller.Issuer is { } issuer
+            && creator is [var user]
+            && user.StartsWith($"{CreatorPrefix}{issuer}:", StringComparison.Ordinal);
+        if ((isRecordedAsScopes || isOfSameIssuer) && !isCreator)
         {
             return false;
         }

@@ -17,6 +17,29 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 
     private const int MaxQuotedLength = 100;
 
+    // Media types in IANA's registry for events, proofs, requests and statements, none of which is an access token.
+    private static readonly HashSet<string> _otherTypes =
+    [
+        "LOGOUT+JWT",
+        "SECEVENT+JWT",
+        "DPOP+JWT",
+        "OAUTH-AUTHZ-REQ+JWT",
+        "TOKEN-INTROSPECTION+JWT",
+        "CLIENT-AUTHENTICATION+JWT",
+        "ENTITY-STATEMENT+JWT",
+        "EXPLICIT-REGISTRATION-RESPONSE+JWT",
+        "RESOLVE-RESPONSE+JWT",
+        "TRUST-MARK+JWT",
+        "TRUST-MARK-DELEGATION+JWT",
+        "JWK-SET+JWT",
+        "PROVIDED-CLAIMS+JWT",
+        "STATUSLIST+JWT",
+        "EAT+JWT",
+        "KB+JWT",
+        "VC+JWT",
+        "VP+JWT",
+    ];
+
     // The library's cache would retain the keys that an issuer has dropped.
     private static readonly CryptoProviderFactory _crypto = new() { CacheSignatureProviders = false };
 
@@ -47,13 +70,11 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
             : $"'{string.Concat(text.Take(MaxQuotedLength).Select(static c => c is >= ' ' and <= '~' ? c : '?'))}'";
 
     /// <summary>Why it is not meant as a bearer's credential (RFC 8725, 3.11; RFC 9449, 7.2); null if it is.</summary>
-    /// <param name="requiredType">What <c>typ</c> must be; null for any access token or ID token.</param>
+    /// <param name="requiredType">What <c>typ</c> must be; null for any that has no other known purpose.</param>
     public string? FindOtherPurpose(string? requiredType)
     {
         var type = ShortType(Header.Text("typ") ?? "");
-        var fits = requiredType is null
-            ? type is "AT+JWT" or "ID+JWT" or "ID_TOKEN+JWT" || !type.EndsWith("+JWT", StringComparison.Ordinal)
-            : type == ShortType(requiredType);
+        var fits = requiredType is null ? !_otherTypes.Contains(type) : type == ShortType(requiredType);
         if (!fits)
         {
             return $"its typ is {Quote(Header.Text("typ"))}";

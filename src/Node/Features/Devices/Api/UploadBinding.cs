@@ -59,6 +59,9 @@ internal sealed class UploadBinding(
 
     // The tables whose columns the upload carries. A row refers to its table by the index in this list.
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
+
+    // The rows whose growth was counted.
+    private readonly HashSet<(int Table, string Key)> _reservedRows = [];
     private long _addedBytes;
 
     /// <summary>The transaction to propose.</summary>
@@ -214,10 +217,7 @@ internal sealed class UploadBinding(
     // Only this write is rejected, so that the device's deletes still arrive and free space.
     private (RejectionKind, string)? Reserve(List<UploadRow> bound)
     {
-        // A merge may keep all that the row has, so a value counts in full.
-        var growths = bound
-            .Where(static row => !row.Value.IsEmpty)
-            .Select(row => new RowGrowth(_tables.GetAt(row.Table).Key, row.Key, row.Value.Length, Replaces: false));
+        var growths = bound.Where(static row => !row.Value.IsEmpty).Select(GrowthOf);
         var reserved = request.Node.StoredBytes.Reserve(request, growths);
         space.Add(reserved.Dispose);
         if (reserved.Rejection is not { } full)
@@ -227,7 +227,18 @@ internal sealed class UploadBinding(
 
         // The rejection names the write's first row.
         bound.Clear();
-        return (RejectionKind.TooLarge, full.Detail);
+
+        // Older devices know no other code, so the detail tells that the write may fit later.
+        return (RejectionKind.TooLarge, $"quota-exceeded: {full.Detail}");
+    }
+
+    private RowGrowth GrowthOf(UploadRow row)
+    {
+        // An upload's later writes to a row count in full, so that no stored row is parsed twice.
+        var table = _tables.GetAt(row.Table).Value;
+        var isFirst = _reservedRows.Add((row.Table, Encoding.UTF8.GetString(row.Key.Span)));
+        var stored = isFirst ? rows.Get(table.Name, row.Key.Span, rows.Position.Revision) : null;
+        return new(table.Name, row.Key, MergeGrowth.Of(table, row, stored?.Value ?? default), Replaces: false);
     }
 
     // Checks a row against its table, and adds the table's columns to the upload if they are not there yet.
