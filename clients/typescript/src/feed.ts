@@ -1,5 +1,6 @@
-import type { Call, Owner, Reply } from './calls/call.js'
+import type { Call, Reply } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
+import { Owner } from './calls/owner.js'
 import { backoff, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
 import type { Problem, Schemas } from './schemas.js'
@@ -38,7 +39,7 @@ type Line
 const HEARTBEAT = 20_000
 
 export async function* follow<T>(
-  dispatcher: Dispatcher, options: FeedOptions, owner: Owner = {},
+  dispatcher: Dispatcher, options: FeedOptions, owner = new Owner(dispatcher.tokens),
 ): AsyncGenerator<FeedEvent<T>, void> {
   const { table, prefix, signal } = options
   let { next, history } = parseCursor(options.from)

@@ -1,5 +1,6 @@
 import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
+import { Owner } from './calls/owner.js'
 import { after, now, onAbort, sleep } from './calls/time.js'
 import { hasCode, isOtherHistory, RaftClusterError } from './errors.js'
 import { type CallOptions, duration, type Fence, write } from './options.js'
@@ -21,7 +22,7 @@ export interface LockOptions {
 /** A lock that is held. Pass it as `lock` to each write that it protects. */
 export interface Lock extends Fence {
   readonly lease: number
-  /** Aborts when the lock may have expired, or was taken away. */
+  /** Aborts when the lock may have expired, was taken away, or is not renewed because its user has signed out. */
   readonly lost: AbortSignal
   release(options?: CallOptions): Promise<void>
 }
@@ -36,6 +37,7 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
   const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = options
   const path = `/v1/locks/${segment(name)}`
   const [owner, startedAt] = [randomId(), now()]
+  const user = new Owner(dispatcher.tokens)
   const left = () => Math.max(0, Math.min(startedAt + wait - now(), MAXIMUM_WAIT))
 
   // The owner's name makes a retry safe, and keeps its place in the queue on any node.
@@ -45,7 +47,7 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
   try {
     for (let isFirst = true; ; isFirst = false) {
       if (!isFirst) await sleep(100, signal)
-      const call = { method: 'PUT', path, query, signal, waits }
+      const call = { method: 'PUT', path, query, signal, waits, owner: user }
       const reply = await waitInQueue(dispatcher, call, left).catch((error: unknown) => {
         // A node ends a wait early when it stops, or no longer leads.
         if (!hasCode(error, 'held') || left() === 0) throw error
@@ -55,20 +57,21 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
       const grant = { name, fence, lease, session: reply.headers.get('Raft-Session') ?? undefined }
 
       // A waiter can't know when its lease began, so it renews the lease first.
-      const renewedAt = now() - startedAt < ttl / 3 ? startedAt : await renew(dispatcher, grant, { signal })
+      const renewGrant = (renewal: CallOptions) => renew(dispatcher, grant, { ...renewal, owner: user })
+      const renewedAt = now() - startedAt < ttl / 3 ? startedAt : await renewGrant({ signal })
       if (renewedAt === undefined) continue
-      const { lost, stop } = keepAlive(dispatcher, grant, ttl, renewedAt)
+      const { lost, stop } = keepAlive(renewGrant, ttl, renewedAt)
       return {
         ...grant, lost,
         release(releaseOptions = {}) {
           stop()
-          return release(dispatcher, path, owner, releaseOptions)
+          return release(dispatcher, path, owner, { ...releaseOptions, owner: user })
         },
       }
     }
   } catch (error) {
     // The owner may be in the queue, or hold the lock. If this release fails too, its TTL ends that.
-    if (!hasCode(error, 'held')) release(dispatcher, path, owner, {}).catch(() => undefined)
+    if (!hasCode(error, 'held')) release(dispatcher, path, owner, { owner: user }).catch(() => undefined)
     throw hasCode(error, 'outcome-unknown') && signal?.aborted
       ? new RaftClusterError('aborted', 'not-applied', 'the wait for the lock was aborted', { cause: signal.reason })
       : error
@@ -96,9 +99,10 @@ async function waitInQueue(dispatcher: Dispatcher, call: Call, left: () => numbe
 }
 
 type Grant = Pick<Lock, 'lease' | 'session'>
+type OwnedOptions = CallOptions & Pick<Call, 'owner'>
 
 /** Returns the earliest time from which the lease now counts, or nothing if it has ended. */
-async function renew(dispatcher: Dispatcher, { lease, session }: Grant, options: CallOptions) {
+async function renew(dispatcher: Dispatcher, { lease, session }: Grant, options: OwnedOptions) {
   const startedAt = now()
   const call: Call = { method: 'PUT', path: `/v1/leases/${lease}`, headers: { 'Raft-Session': session }, ...options }
   try {
@@ -112,7 +116,7 @@ async function renew(dispatcher: Dispatcher, { lease, session }: Grant, options:
 }
 
 /** Renews a lease after each third of its TTL. The client counts from before its request, so it is never late. */
-function keepAlive(dispatcher: Dispatcher, grant: Grant, ttl: number, grantedAt: number) {
+function keepAlive(renewGrant: (options: CallOptions) => Promise<number | undefined>, ttl: number, grantedAt: number) {
   const [lost, ended] = [new AbortController(), new AbortController()]
   const { signal } = ended
   const left = (since: number) => since + ttl - now()
@@ -132,13 +136,14 @@ function keepAlive(dispatcher: Dispatcher, grant: Grant, ttl: number, grantedAt:
       await sleep(pause, signal)
       try {
         // A short timeout keeps the start of the successful call close to the renewal.
-        const renewedAt = await renew(dispatcher, grant, { signal, timeout: ttl / 3 })
+        const renewedAt = await renewGrant({ signal, timeout: ttl / 3 })
         if (renewedAt === undefined) lose()
         if (renewedAt === undefined || ended.signal.aborted) return
         cancelExpiry()
         cancelExpiry = after(left(renewedAt), lose)
         pause = left(renewedAt) - ttl * 2 / 3
-      } catch {
+      } catch (error) {
+        if (hasCode(error, 'signed-out')) lose()
         pause = ttl / 20
       }
     }
@@ -147,9 +152,9 @@ function keepAlive(dispatcher: Dispatcher, grant: Grant, ttl: number, grantedAt:
   return { lost: lost.signal, stop }
 }
 
-async function release(dispatcher: Dispatcher, path: string, owner: string, options: CallOptions): Promise<void> {
+async function release(dispatcher: Dispatcher, path: string, owner: string, options: OwnedOptions): Promise<void> {
   try {
-    await dispatcher.send(write('DELETE', path, options, { query: { owner } }))
+    await dispatcher.send(write('DELETE', path, options, { query: { owner }, owner: options.owner }))
   } catch (error) {
     // This owner no longer holds the lock, which is what the caller wants.
     if (!hasCode(error, 'absent', 'held', 'conflict')) throw error

@@ -1,5 +1,6 @@
 import { type Call, jsonOf, type Query, type Reply, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
+import { Owner } from './calls/owner.js'
 import { hasCode } from './errors.js'
 import { duration, read, type ReadOptions, write, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
@@ -56,9 +57,10 @@ abstract class Rows<Item> {
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
   async* list(options: RangeOptions = {}): AsyncGenerator<Item, void> {
     const { prefix, start, end, where, order, pageSize: limit = 500 } = options
+    const owner = new Owner(this.dispatcher.tokens)
     let after: string | undefined
     do {
-      const call = read(this.#path, options, { prefix, start, end, where, order, limit, after })
+      const call = { ...read(this.#path, options, { prefix, start, end, where, order, limit, after }), owner }
       const page = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
       yield* page.items
       after = page.next ?? undefined

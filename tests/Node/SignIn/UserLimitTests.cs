@@ -119,7 +119,10 @@ public sealed class UserLimitTests : SignInFixture
 
         await ExpectAsync(200, $"POST /v1/uploads {{'writes':[{string.Join(',', writes)}]}}", Jwt());
 
-        Assert.Equal(2, (await ExpectAsync(200, "GET /v1/tables/typed/rows")).Json.GetProperty("items").GetArrayLength());
+        Assert.Equal(
+            2,
+            (await ExpectAsync(200, "GET /v1/tables/typed/rows")).Json.GetProperty("items").GetArrayLength()
+        );
     }
 
     [Theory]

@@ -1,5 +1,6 @@
 import { RaftClusterError } from '../errors.js'
 import type { Problem } from '../schemas.js'
+import type { Owner } from './owner.js'
 
 export type Query = Record<string, string | number | boolean | readonly string[] | undefined>
 
@@ -17,7 +18,7 @@ export interface Call {
   waits?: number
   /** Its stream has progress notices, so a pause between them is no reason to probe the node. */
   hasProgress?: boolean
-  /** The user that it belongs to, set by its first attempt. The calls of a feed or a replication share the object. */
+  /** The user who began the work that it is a part of. By default that is who begins this call. */
   owner?: Owner
   /** It sends the client's session token, and takes the new one of a restored cluster. */
   followsSession?: boolean
@@ -25,10 +26,6 @@ export interface Call {
   hasCallersKey?: boolean
   /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */
   outlastsLimits?: boolean
-}
-
-export interface Owner {
-  user?: string
 }
 
 export interface Reply {

@@ -1,10 +1,10 @@
 import { isOtherHistory } from '../errors.js'
-import { type Attempt, type Call, isWrite, jsonOf, type Owner, type Reply, targetOf } from './call.js'
+import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
 import { hedged } from './hedge.js'
-import { claimsOf } from './jwt.js'
 import { Nodes } from './nodes.js'
+import { OtherUser, Owner } from './owner.js'
 import { isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
 import { Session } from './session.js'
 import { type ClientStatus, Status } from './status.js'
@@ -54,6 +54,9 @@ export class Dispatcher {
   readonly #silenceTimeout: number
   readonly #fetch: typeof fetch
 
+  /** The nodes whose last response has shown that they repeat a request's `no-store`. */
+  readonly #repeatNoStore = new Set<string>()
+
   constructor(options: ClientOptions) {
     const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
@@ -80,10 +83,9 @@ export class Dispatcher {
     let deadline = startedAt + timeout
     let rejected: string | undefined
     let hasAskedForNewer = false
-    const owner = call.owner ?? {}
+    const owner = call.owner ?? new Owner(this.tokens)
     for (let failed = 0; ;) {
-      const token = await this.#token(call, rejected, deadline, failures)
-      this.#claim(owner, token, failures)
+      const token = await this.#token(call, owner, rejected, deadline, failures)
       const [node, session, sentAt] = [this.nodes.current, this.session.token, now()]
       const headers = headersOf(call, {
         Authorization: token && `Bearer ${token}`,
@@ -97,8 +99,12 @@ export class Dispatcher {
       const idleTimeout = FIRST_IDLE_TIMEOUT + (call.waits ?? sentAt - startedAt)
       const attempt = await this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
-      if (reply) this.#observe(call, reply, session)
-      if (reply && isSuccess(reply)) return { ...reply, node, stream: this.#whileSignedIn(reply.stream, owner) }
+      if (reply) this.#observe(call, node, reply, session)
+      if (reply && isSuccess(reply)) {
+        const obstacle = reply.stream ? undefined : await within(owner.findObstacle(), deadline - now(), call.signal)
+        if (obstacle?.cause instanceof SignedOut) throw failures.withheld(obstacle.cause)
+        return { ...reply, node, stream: this.#whileSignedIn(reply.stream, owner) }
+      }
 
       failures.add(node, attempt)
       if (call.signal?.aborted) throw failures.aborted()
@@ -106,7 +112,7 @@ export class Dispatcher {
       if (now() - sentAt >= LONG_ATTEMPT) [failed, rejected] = [0, undefined]
       if (reply?.status === 401 && rejected === undefined && token !== undefined) {
         rejected = token
-        if (await this.#token(call, rejected, deadline, failures) !== token) continue
+        if (await this.#token(call, owner, rejected, deadline, failures) !== token) continue
       }
       rejected = undefined
       if (reply?.status === 401) this.status.set('signed-out')
@@ -134,38 +140,27 @@ export class Dispatcher {
   }
 
   /** The token for the next attempt. It throws if there is to be no attempt. */
-  async #token(call: Call, rejected: string | undefined, deadline: number, failures: Failures) {
-    const found = await within(this.tokens.get(rejected).then(token => ({ token })), deadline - now(), call.signal)
-      .catch((cause: unknown) => {
-        this.status.set(cause instanceof SignedOut ? 'signed-out' : hasNoNetwork() ? 'offline' : 'no-token')
-        throw failures.withoutToken(cause)
-      })
+  async #token(call: Call, owner: Owner, rejected: string | undefined, deadline: number, failures: Failures) {
+    const asked = owner.token(rejected, failures.isOpen).then(token => ({ token }))
+    const found = await within(asked, deadline - now(), call.signal).catch((cause: unknown) => {
+      // The status is about whoever is signed in now.
+      if (!(cause instanceof SignedOut)) this.status.set(hasNoNetwork() ? 'offline' : 'no-token')
+      else if (!(cause instanceof OtherUser)) this.status.set('signed-out')
+      throw failures.withoutToken(cause)
+    })
     if (call.signal?.aborted) throw failures.aborted()
     if (!found) throw failures.withoutToken(new Error('it did not return in time'))
     if (!(now() < deadline)) throw failures.timedOut()
     return found.token
   }
 
-  /** What one user has begun never continues as another. A retry would also miss the stored outcome of its write. */
-  #claim(owner: Owner, token: string | undefined, failures: Failures): void {
-    const { user = owner.user } = claimsOf(token)
-    if (user !== (owner.user ?? user) && (this.tokens.tracksUser || failures.isOpen)) {
-      throw failures.withoutToken(new SignedOut('the user who began this has signed out'))
-    }
-    owner.user = user
-  }
-
-  /** A node keeps a feed open until its JWT expires, so the client ends it when its user has gone. */
+  /** A node keeps a feed open until its JWT expires, so the client ends it unless its user is known to be there. */
   #whileSignedIn(stream: Reply['stream'], owner: Owner): Reply['stream'] {
-    const isSignedIn = () => this.tokens.get().then(
-      token => (claimsOf(token).user ?? owner.user) === owner.user,
-      (failure: unknown) => !(failure instanceof SignedOut),
-    )
     return stream && {
       close: () => stream.close(),
       read: async () => {
         const chunk = await stream.read()
-        if (this.tokens.tracksUser && !await isSignedIn()) return undefined
+        if (await owner.findObstacle()) return undefined
         if (chunk && this.status.value === 'offline') this.status.set('online')
         return chunk
       },
@@ -181,7 +176,8 @@ export class Dispatcher {
     // would bypass its cache of preflights too, so a request to another origin says the same in a header.
     const hasPreflight = isBrowser && new URL(node).origin !== location.origin
     if (hasPreflight) headers.set('Cache-Control', 'no-cache, no-store')
-    const init = { method, headers, body: body as BodyInit, cache: hasPreflight ? 'default' : 'no-store' } as const
+    const isHeaderEnough = hasPreflight && (isWrite(call) || this.#repeatNoStore.has(node))
+    const init = { method, headers, body: body as BodyInit, cache: isHeaderEnough ? 'default' : 'no-store' } as const
     const send = (signal: AbortSignal) => this.#fetch(url, { ...init, signal })
 
     // A single URL may be a load balancer, where probes can't find the silent node.
@@ -189,7 +185,12 @@ export class Dispatcher {
     return exchange.run(isHedged ? hedged(send, this.#silenceTimeout) : send, streams, call.hasProgress)
   }
 
-  #observe(call: Call, reply: Reply, sent: string | undefined): void {
+  #observe(call: Call, node: string, reply: Reply, sent: string | undefined): void {
+    // A node of 0.4.0 has `no-store` in some responses of its own accord, but shows another origin no `Date`.
+    const repeats = reply.headers.has('Date') && reply.headers.get('Cache-Control')?.includes('no-store')
+    if (repeats) this.#repeatNoStore.add(node)
+    else this.#repeatNoStore.delete(node)
+
     this.tokens.clock.observe(reply.headers)
     if (reply.status !== 401 && (reply.status < 500 || reply.status === 507)) this.status.set('online')
     if (call.followsSession && isOtherHistory(reply.problem) && this.session.token === sent) {

@@ -1,6 +1,6 @@
 import { type ErrorCode, RaftClusterError } from '../errors.js'
 import type { Outcome, Problem } from '../schemas.js'
-import type { Attempt, Call, Reply } from './call.js'
+import { type Attempt, type Call, isWrite, type Reply } from './call.js'
 import { leavesOpen, settles } from './policy.js'
 import { SignedOut } from './tokens.js'
 
@@ -51,6 +51,11 @@ export class Failures {
   withoutToken(cause: unknown): RaftClusterError {
     if (cause instanceof SignedOut) return this.#error('signed-out', cause.message, undefined)
     return this.#error('no-token', `the token callback failed: ${reasonOf(cause)}`, cause)
+  }
+
+  /** The call has succeeded, but its response is not for whoever uses the app now. */
+  withheld({ message }: SignedOut): RaftClusterError {
+    return new RaftClusterError('signed-out', isWrite(this.#call) ? 'applied' : 'not-applied', message, {})
   }
 
   #error(code: ErrorCode, message: string, cause: unknown, settled?: Outcome): RaftClusterError {

@@ -44,6 +44,7 @@ export class Tokens {
   #doubtedAt = -Infinity
   #signOuts = 0
   #renewal: Renewal | undefined
+  #awaited: Promise<string | undefined> | undefined
 
   constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
@@ -55,6 +56,16 @@ export class Tokens {
   /** Whether the app says when the user changes, so that another subject is known to be another person. */
   get tracksUser(): boolean {
     return !this.#caches || this.#signOuts > 0
+  }
+
+  /** How often the app has called `forgetToken`. */
+  get signOuts(): number {
+    return this.#signOuts
+  }
+
+  /** What `currentToken` is going to return, if it is running. It never fails. */
+  get awaited(): Promise<string | undefined> | undefined {
+    return this.#caches ? undefined : this.#awaited
   }
 
   async get(rejected?: string): Promise<string | undefined> {
@@ -148,7 +159,11 @@ export class Tokens {
 
   async #ask(rejected: string | undefined): Promise<string> {
     const asked = Promise.resolve(this.#provider?.({ rejected })).then(token => ({ token }))
-    const found = await within(asked, RENEWAL_TIMEOUT)
+    const answer = within(asked, RENEWAL_TIMEOUT)
+    const awaited = this.#awaited = answer.then(found => found?.token ?? undefined, () => undefined)
+    const found = await answer.finally(() => {
+      if (this.#awaited === awaited) this.#awaited = undefined
+    })
     if (!found) throw new Error('it did not return in time')
     if (!this.#caches && !found.token) throw new SignedOut('nobody is signed in')
     return checked(found.token)

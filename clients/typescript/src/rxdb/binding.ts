@@ -1,7 +1,18 @@
 // RxDB pushes each document of a collection to each of its replications. So a collection belongs to one table and
 // prefix, or private rows would reach a shared list, and one user's rows the next user.
 import { createRevision, getPrimaryKeyOfInternalDocument, now, type RxCollection } from 'rxdb'
+import { onAbort } from '../calls/time.js'
 import type { Row } from './types.js'
+
+interface Run {
+  rows: string
+  user: string | undefined
+}
+
+interface Binding {
+  rows: string[]
+  user?: string
+}
 
 const running = new WeakMap<RxCollection<Row>, { rows: string, signal: AbortSignal }[]>()
 
@@ -11,27 +22,70 @@ const errorOf = ({ name }: RxCollection<Row>, bound: string, rows: string) => ne
 
 /** Throws if a replication with other rows is running. This one counts as running until its signal aborts. */
 export function bindRunning(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean): void {
+  if (!running.has(collection)) collection.onRemove.push(() => unbind(collection))
   const others = running.get(collection)?.filter(other => !other.signal.aborted) ?? []
   const other = others.find(other => other.rows !== rows)
   if (other && !copies) throw errorOf(collection, other.rows, rows)
   running.set(collection, [...others, { rows, signal }])
 }
 
-/** Throws if the collection's documents came from other rows in an earlier run. Otherwise it records these rows. */
-export async function bindStored(collection: RxCollection<Row>, rows: string, copies: boolean): Promise<void> {
-  const { internalStore, token } = collection.database
-  const key = `raftcluster:${collection.name}`
+/**
+ * Throws if another tab replicates the collection with other rows. Otherwise this tab counts as one that does, until
+ * the signal aborts. A page without TLS has no Web Locks, and nothing is checked there.
+ */
+export async function bindTab(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean) {
+  const { multiInstance, name, token } = collection.database
+  const { locks } = (globalThis as { navigator?: Partial<Navigator> }).navigator ?? {}
+  if (!multiInstance || !locks) return
+  const start = `raftcluster:${JSON.stringify([name, collection.name])}`
+  for (const { name = '' } of (await locks.query()).held ?? []) {
+    if (!name.startsWith(start) || copies) continue
+    const [tab, bound] = JSON.parse(name.slice(start.length)) as [string, string]
+    if (tab !== token && bound !== rows) throw errorOf(collection, bound, rows)
+  }
+  const hold = () => new Promise<void>(resolve => onAbort(signal, resolve))
+  locks.request(start + JSON.stringify([token, rows]), { mode: 'shared' }, hold).catch(() => undefined)
+}
+
+/** Throws if the collection's documents came from other rows in an earlier run. Otherwise it records this run. */
+export async function bindStored(collection: RxCollection<Row>, run: Run, copies: boolean): Promise<void> {
+  const { rows, user } = run
+  const stored = await read(collection)
+  let bound = stored.binding.rows
+  if (!bound.includes(rows)) {
+    const isEmpty = !await collection.findOne().exec()
+    if (bound.length > 0 && !isEmpty && !copies) throw errorOf(collection, bound.join(' and '), rows)
+    bound = [...isEmpty && !copies ? [] : bound, rows]
+  } else if (user === stored.binding.user) {
+    return
+  }
+  if (!await stored.replace({ rows: bound, user })) return bindStored(collection, run, copies)
+}
+
+/** Who has last replicated the collection, if it belongs to these rows. */
+export async function storedUser(collection: RxCollection<Row>, rows: string): Promise<string | undefined> {
+  const { binding } = await read(collection)
+  return binding.rows.includes(rows) ? binding.user : undefined
+}
+
+/** The record is the database's, so it would outlive the collection. */
+async function unbind(collection: RxCollection<Row>): Promise<void> {
+  if (!await (await read(collection)).replace({ rows: [] })) return unbind(collection)
+}
+
+/** Returns the record, and a function that replaces it unless another has done so first. */
+async function read({ database: { internalStore, token }, name }: RxCollection<Row>) {
+  const key = `raftcluster:${name}`
   const id = getPrimaryKeyOfInternalDocument(key, 'OTHER')
   const [previous] = await internalStore.findDocumentsById([id], true)
-  const bound = (previous?.data as { rows: string[] } | undefined)?.rows ?? []
-  if (bound.includes(rows)) return
-  const isEmpty = !await collection.findOne().exec()
-  if (bound.length > 0 && !isEmpty && !copies) throw errorOf(collection, bound.join(' and '), rows)
-  const document = {
-    id, key, context: 'OTHER', data: { rows: [...isEmpty && !copies ? [] : bound, rows] },
-    _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(token, previous),
+  async function replace(data: Binding): Promise<boolean> {
+    const document = {
+      id, key, context: 'OTHER', data,
+      _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(token, previous),
+    }
+    const { error: [error] } = await internalStore.bulkWrite([{ previous, document }], 'raftcluster')
+    if (error && error.status !== 409) throw new Error(`the collection's prefix can't be stored: ${error.status}`)
+    return !error
   }
-  const { error: [error] } = await internalStore.bulkWrite([{ previous, document }], 'raftcluster')
-  if (error?.status === 409) return bindStored(collection, rows, copies)
-  if (error) throw new Error(`the collection's table and prefix can't be stored: ${error.status}`)
+  return { binding: previous?.data as Binding | undefined ?? { rows: [] }, replace }
 }

@@ -1,9 +1,10 @@
-import type { ReplicationOptions, RxCollection, WithDeleted } from 'rxdb'
+import { errorToPlainJson, newRxError, type ReplicationOptions, type RxCollection, type WithDeleted } from 'rxdb'
 import { replicateRxCollection, type RxReplicationState } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
+import { Owner } from '../calls/owner.js'
 import { sleep } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
-import { bindRunning, bindStored } from './binding.js'
+import { bindRunning, bindStored, bindTab, storedUser } from './binding.js'
 import type { Device } from './device.js'
 import { Puller } from './puller.js'
 import { Pusher } from './pusher.js'
@@ -41,6 +42,15 @@ export interface RaftClusterReplication<T> extends RxReplicationState<T, Checkpo
 
 const warn = (refusal: Refusal, doc: unknown) => console.warn('RaftCluster did not take a document', refusal, doc)
 
+/** Calls share one run of the work, and only a failure lets it run again. */
+function untilDone(work: () => Promise<void>): () => Promise<void> {
+  let run: Promise<void> | undefined
+  return () => run ??= work().catch((failure: unknown) => {
+    run = undefined
+    throw failure
+  })
+}
+
 /** Replicates an RxDB collection with the rows of a table. */
 export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T>): RaftClusterReplication<T> {
   // The adapter treats every document as a JSON object. Only the caller knows its type.
@@ -55,14 +65,19 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   const end = new AbortController()
   const remote = new Remote(client.dispatcher, table, prefix, end.signal)
   bindRunning(collection, rows, end.signal, copyDocuments)
-  let isBound = false
+
+  // The first request may come much later, as in a tab that does not lead.
+  const { tokens } = client.dispatcher
+  const starter = new Owner(tokens)
+  const hasStarter = starter.token().then(() => true, () => false)
+  const claimRows = untilDone(() => bindTab(collection, rows, end.signal, copyDocuments))
+  const bindOnce = untilDone(bind)
   const stream$ = new Subject<'RESYNC'>()
   const notes = new Store<Note>('n', () => device.state(), note => !note.refusal)
   const device: Device = {
     collection, notes, onRefused, remote,
     async load() {
-      if (!isBound) await bindStored(collection, rows, copyDocuments)
-      isBound = true
+      await bindOnce()
       await notes.load()
     },
     replication: () => replication,
@@ -86,6 +101,24 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     if (isCanceled) end.abort()
   })
   if (options.live !== false) void Promise.all([puller.watch(end.signal), retryWaiting()])
+
+  // A tab that does not lead never loads, but the leading tab would send its documents to other rows.
+  claimRows().catch((failure: unknown) => replication.subjects.error.next(
+    newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' })))
+
+  async function bind() {
+    await claimRows()
+    const owner = await hasStarter ? starter : await findAbsentOwner()
+    await bindStored(collection, { rows, user: owner.user }, copyDocuments)
+    remote.owner = owner
+  }
+
+  /** Nobody was signed in at the start. So it is the user of the last run, or else the first who may read the rows. */
+  async function findAbsentOwner() {
+    const owner = new Owner(tokens, await storedUser(collection, rows))
+    if (owner.user === undefined) await remote.checkAccess(owner)
+    return owner
+  }
 
   async function retryWaiting() {
     while (!end.signal.aborted && !readOnly) {

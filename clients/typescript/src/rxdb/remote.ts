@@ -1,16 +1,23 @@
-import { type Call, jsonOf, type Owner, type Reply, segment, textOf } from '../calls/call.js'
+import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js'
 import type { Dispatcher } from '../calls/dispatcher.js'
+import type { Owner } from '../calls/owner.js'
 import { hasCode, RaftClusterError } from '../errors.js'
 import { follow } from '../feed.js'
 import { JSON_TYPE } from '../rows.js'
 import type { Schemas } from '../schemas.js'
 import { membersOf, stringifyWith } from './json.js'
-import type { Checkpoint, Row, Write } from './types.js'
+import type { Checkpoint, Refusal, Row, Write } from './types.js'
 
 const MAXIMUM_KEY = 1024
 
+type Refused = Refusal & { id: string }
+
+/** An upload has no code for a rule's `maxBytes`, so a node names it at the start of the detail. */
+const withQuotaCode = (refused: Refused): Refused =>
+  refused.detail?.startsWith('quota-exceeded:') ? { ...refused, code: 'quota-exceeded' } : refused
+
 export type UploadOutcome
-  = | { kind: 'applied', refused: Schemas['UploadResult']['refused'] }
+  = | { kind: 'applied', refused: Refused[] }
     | { kind: 'rejected', code: 'malformed' | 'too-large' | 'quota-exceeded', detail: string }
     | { kind: 'rejected', code: 'forbidden', detail: string, mayBeApplied: boolean }
     | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
@@ -34,8 +41,10 @@ export class Remote {
   readonly #table: string
   readonly #path: string
   readonly #signal: AbortSignal
-  readonly #owner: Owner = {}
   readonly prefix: string
+
+  /** Whose requests they are. It is set before the first. */
+  owner: Owner | undefined
 
   /** The definition that was read last. */
   definition: Definition | undefined
@@ -65,7 +74,8 @@ export class Remote {
     const body = `{"device":"${device}","number":${number},"writes":[${writes}]}`
     const call = this.#call('/v1/uploads', { method: 'POST', headers: JSON_TYPE, body })
     try {
-      return { kind: 'applied', refused: (await this.#dispatcher.json<Schemas['UploadResult']>(call)).refused }
+      const { refused } = await this.#dispatcher.json<Schemas['UploadResult']>(call)
+      return { kind: 'applied', refused: refused.map(withQuotaCode) }
     } catch (error) {
       if (!(error instanceof RaftClusterError)) throw error
       const { problem, outcome, status, message } = error
@@ -103,7 +113,7 @@ export class Remote {
     const from = session ? `${next}@${session}` : next
     const options = { table: this.#table, prefix: this.prefix, from, progress: true, signal: this.#signal }
     try {
-      for await (const { changes, revision, cursor } of follow(this.#dispatcher, options, this.#owner)) {
+      for await (const { changes, revision, cursor } of follow(this.#dispatcher, options, this.owner)) {
         if (changes.length > 0) return
         yield { next: revision + 1, session: cursor?.split('@')[1] ?? session }
       }
@@ -138,6 +148,15 @@ export class Remote {
     return { row: JSON.parse(text) as Row, text, revision }
   }
 
+  /** Throws unless that user may read the rows. */
+  async checkAccess(owner: Owner): Promise<void> {
+    try {
+      await this.#dispatcher.send(this.#call(`${this.#path}/rows`, { query: { prefix: this.prefix, limit: 1 }, owner }))
+    } catch (error) {
+      if (!hasCode(error, 'table-absent')) throw error
+    }
+  }
+
   async readDefinition(): Promise<Definition> {
     const call = this.#call(this.#path)
     try {
@@ -165,6 +184,6 @@ export class Remote {
   }
 
   #call(path: string, rest: Partial<Call> = {}): Call {
-    return { method: 'GET', path, signal: this.#signal, outlastsLimits: true, owner: this.#owner, ...rest }
+    return { method: 'GET', path, signal: this.#signal, outlastsLimits: true, owner: this.owner, ...rest }
   }
 }

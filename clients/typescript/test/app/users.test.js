@@ -1,5 +1,6 @@
 // Who the client is, and what it tells the app, against scripted nodes.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { test } from 'node:test'
 import { RaftCluster } from 'raftcluster'
 
@@ -93,6 +94,91 @@ for (const next of [null, jwt('bob')]) {
     await assert.rejects(events.next(), { code: 'signed-out' })
   })
 }
+
+const throwing = () => Promise.reject(new Error('login required'))
+
+for (const option of ['token', 'currentToken']) {
+  test(`a feed ends after forgetToken, although ${option} only throws`, async () => {
+    let callback = () => jwt('ada')
+    const { response, send } = feed()
+    const { client } = open(() => response, { [option]: () => callback() })
+    const events = client.follow()
+    send({ revision: 1, changes: [{ op: 'insert' }] })
+    await events.next()
+    callback = throwing
+    client.forgetToken()
+    send({ revision: 2, changes: [{ op: 'insert' }] })
+    await assert.rejects(events.next(), { code: 'signed-out' })
+    assert.equal(client.status, 'signed-out')
+  })
+
+  test(`a write that waits for ${option} is not sent as the next user`, async () => {
+    let [user, finish] = ['ada']
+    const callback = () => finish ? jwt(user) : new Promise(resolve => finish = () => resolve(jwt('ada')))
+    const { client, sent } = open(ok, { [option]: callback })
+    const asked = client.token()
+    await turn()
+    const put = client.kv.put('k', 'v')
+    user = 'bob'
+    if (option === 'token') client.forgetToken()
+    finish()
+    await assert.rejects(put, { code: 'signed-out', outcome: 'not-applied' })
+    await asked
+    assert.deepEqual(sent, [])
+  })
+}
+
+test('a feed shows nothing while currentToken throws, and misses nothing', async () => {
+  let callback = () => jwt('ada')
+  const feeds = [feed(), feed()]
+  const onStatus = status => status === 'no-token' && (callback = () => jwt('ada'))
+  const { client, sent } = open(() => feeds[sent.length - 1].response, { currentToken: () => callback(), onStatus })
+  const events = client.follow()
+  feeds[0].send({ revision: 1, changes: [{ op: 'insert' }] })
+  await events.next()
+  callback = throwing
+  feeds.forEach(({ send }, at) => send({ revision: 2, changes: [{ op: 'insert', key: at }] }))
+  assert.equal((await events.next()).value.changes[0].key, 1)
+  await events.return()
+})
+
+test('the next user gets no response of the last', async () => {
+  let user
+  const { client } = open(() => (user = 'bob') && ok(), { currentToken: () => jwt(user) })
+  user = 'ada'
+  await assert.rejects(client.kv.get('k'), { code: 'signed-out', outcome: 'not-applied' })
+  user = 'ada'
+  await assert.rejects(client.kv.put('k', 'v'), { code: 'signed-out', outcome: 'applied' })
+})
+
+test('a list fetches no page as the next user', async () => {
+  let user = 'ada'
+  const { client, sent } = open(() => Response.json({ items: [{}], next: 'k' }), { currentToken: () => jwt(user) })
+  const rows = client.kv.list()
+  await rows.next()
+  user = 'bob'
+  await assert.rejects(rows.next(), { code: 'signed-out' })
+  assert.deepEqual(sent, ['ada'])
+})
+
+test('a lock is lost with its user, and the next user neither renews nor releases it', async () => {
+  let user = jwt('ada')
+  const { client, sent } = open(() => Response.json({ fence: 1, lease: 1 }), { currentToken: () => user })
+  const lock = await client.lock('job', { ttl: 900 })
+  user = jwt('bob')
+  await once(lock.lost, 'abort')
+  await assert.rejects(lock.release(), { code: 'signed-out' })
+  assert.ok(!sent.includes('bob'))
+})
+
+test('a wait for a lock does not pass to the next user', async () => {
+  let user = jwt('ada')
+  const held = () => (user = jwt('bob')) && problem(409, 'held')
+  const { client, sent } = open(held, { currentToken: () => user })
+  await assert.rejects(client.lock('job'), { code: 'signed-out' })
+  await turn()
+  assert.deepEqual(sent, ['ada'])
+})
 
 test('a feed tells that its callback fails, and that no node responds', async () => {
   const [end, statuses] = [new AbortController(), []]

@@ -20,18 +20,21 @@ async function request(method, path, body) {
 
 const databases = []
 
-async function device(name, table = 'todos', prefix = 'ada/', options = {}) {
+async function device(name, table = 'todos', prefix = 'ada/', options = {}, currentToken = undefined) {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
   databases.push(database)
   const state = { todos, refused: [], targets: [], losesAnswers: 0 }
   const client = new RaftCluster({
     nodes: url,
+    currentToken,
     async fetch(target, init) {
       state.targets.push(target)
       if (state.isOffline) throw new Error('the device is offline')
       if (init.method === 'POST' && state.gateway) return state.gateway()
       const { onUpload } = state
+      const rejection = state.authenticate?.(init.headers)
+      if (rejection) return rejection
       const answer = await fetch(target, init)
       const hasWrites = init.method === 'POST' && JSON.parse(init.body).writes.length > 0
       if (hasWrites && onUpload?.()) throw new Error('the answer is lost')
@@ -48,7 +51,8 @@ async function device(name, table = 'todos', prefix = 'ada/', options = {}) {
     state.replication = replicate()
     state.replication.error$.subscribe(error => {
       const cause = error.parameters?.errors?.[0] ?? error
-      if (!state.isOffline && !/no longer knows/.test(cause.message)) console.error(name, cause)
+      const isExpected = state.isOffline || /no longer knows|signed (in|out)|forbidden/.test(cause.message)
+      if (!isExpected) console.error(name, cause)
     })
   }
   state.patch = async (id, change) => (await todos.findOne(id).exec()).incrementalPatch(change)
@@ -307,6 +311,55 @@ const beside = { client: promoted.client, collection: promoted.todos, table: 'ro
 assert.throws(() => replicateRaftCluster({ ...beside, prefix: 'list/', readOnly: true }), /a collection of its own/)
 await promoted.todos.database.close()
 
+// A replication is of who began it, else of who ran it last, else of the first who may read. Bob may in the first two.
+for (const known of ['at-start', 'stored', 'never']) {
+  const [ada, bob] = ['ada', 'bob'].map(sub => `h.${btoa(JSON.stringify({ sub }))}.s`)
+  let user = known === 'never' ? null : ada
+  const owned = await device(`owned-${known}`, 'roles', `${known}/`, { autoStart: false }, () => user)
+  const senders = new Set()
+  owned.authenticate = headers => {
+    const isBob = headers.get('Authorization') === `Bearer ${bob}`
+    headers.delete('Authorization')
+    if (isBob && known === 'never') return Response.json({ code: 'forbidden', outcome: 'not-applied' }, { status: 403 })
+    senders.add(isBob ? 'bob' : 'ada')
+  }
+  if (known === 'stored') {
+    await owned.replication.start().then(() => owned.replication.awaitInSync()).then(() => owned.replication.cancel())
+    user = null
+    owned.start()
+  }
+  await owned.todos.insert({ id: 'o', title: known })
+  user = bob
+  const failed = new Promise(resolve => owned.replication.error$.subscribe(resolve))
+  await owned.replication.start()
+  await failed
+  user = ada
+  await until(async () => (await titlesOf('roles')).includes(known))
+  assert.deepEqual([[...senders], owned.refused, (await titlesOf('roles')).includes(known)], [['ada'], [], true])
+
+  // A removed collection leaves no prefix behind.
+  const { database } = owned.todos
+  await owned.todos.remove()
+  const { todos } = await database.addCollections({ todos: { schema } })
+  await todos.insert({ id: 'w', title: 'welcome' })
+  replicateRaftCluster({ client: owned.client, collection: todos, table: 'roles', prefix: `next-${known}/` })
+  await until(async () => (await fetch(`${url}/v1/tables/roles/rows/next-${known}/w`)).ok)
+  await request('GET', `/v1/tables/roles/rows/next-${known}/w`)
+  await database.close()
+}
+
+// A document that exceeds the bytes of its user's scope is sent again.
+const limited = await device('limited', 'roles', 'limited/')
+await limited.replication.awaitInSync()
+const full = { id: '0', code: 'too-large', columns: [], detail: 'quota-exceeded: roles/limited/ may hold 9 bytes' }
+limited.gateway = () => Response.json({ refused: [full] })
+await limited.todos.insert({ id: 'l', title: 'late' })
+await until(() => limited.refused.length > 0)
+limited.gateway = undefined
+await until(async () => (await titlesOf('roles')).includes('late'))
+assert.deepEqual([limited.refused, (await titlesOf('roles')).includes('late')], [['quota-exceeded:late'], true])
+await limited.todos.database.close()
+
 // A collection goes to no second prefix, neither at once nor in a later run, unless the app says so.
 const second = { client: waiting.client, collection: waiting.todos, table: 'full', prefix: 'bob/' }
 assert.throws(() => replicateRaftCluster(second), /belongs to full\/ada\//)
@@ -333,5 +386,16 @@ await until(async () => (await following.refused()).length > 0)
 assert.deepEqual((await following.refused()).map(({ refusal }) => refusal.code), ['table-absent'])
 await following.discard('t')
 assert.deepEqual(await leading.refused(), [])
+
+// A tab that does not lead learns that another has other rows. Node.js has Web Locks only in its newest versions.
+const held = []
+const locks = { query: async () => ({ held }), request: async name => held.push({ name }) }
+Object.defineProperty(globalThis, 'navigator', { value: { locks } })
+await Promise.all([leading.cancel(), following.cancel()])
+const inTab = ({ collection }, prefix) => replicateRaftCluster({ ...second, collection, prefix, autoStart: false })
+inTab(leading, 'shared/')
+await until(() => held.length > 0)
+const mismatch = await new Promise(resolve => inTab(following, 'own/').error$.subscribe(resolve))
+assert.match(mismatch.parameters.errors[0].message, /belongs to full\/shared\//)
 console.log('done')
 process.exit(0)

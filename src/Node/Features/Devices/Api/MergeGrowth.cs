@@ -32,7 +32,10 @@ internal static class MergeGrowth
             if (!newMembers.Remove(column.Name, out var value))
             {
                 var byDefault = generatedMembers.TryGetValue(column.Name, out var made) ? TextOf(made).Length : 0;
-                growth += Over(column.Name, Math.Max(byDefault, Math.Max(column.Default.Length, column.Earlier.Length)));
+                growth += Over(
+                    column.Name,
+                    Math.Max(byDefault, Math.Max(column.Default.Length, column.Earlier.Length))
+                );
                 continue;
             }
 
