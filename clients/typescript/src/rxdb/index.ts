@@ -105,6 +105,12 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   // A tab that does not lead never loads, but the leading tab would send its documents to other rows.
   claimRows().catch((failure: unknown) => replication.subjects.error.next(
     newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' })))
+  if (collection.database.multiInstance) {
+    const checkWrite = () => end.signal.aborted ? undefined : claimRows()
+    collection.preInsert(checkWrite, false)
+    collection.preSave(checkWrite, false)
+    collection.preRemove(checkWrite, false)
+  }
 
   async function bind() {
     await claimRows()
