@@ -106,43 +106,37 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
     /// <summary>Waits for the memory of a body that was just rejected by the budget.</summary>
     /// <remarks>
-    /// HTTP/2 goes on delivering the body meanwhile. Unless those bytes have memory of their own, they stop the whole
-    /// connection, and with it the uploads that the request is waiting for.
+    /// It waits with an empty reservation, or requests could wait for each other. Meanwhile the pool of unread input
+    /// must cover what the reservation did, and what HTTP/2 goes on delivering. Otherwise those bytes would stop the
+    /// whole connection, with its renewals and pings.
     /// </remarks>
     /// <param name="http">The request.</param>
-    /// <param name="memory">Its reservation. Only an empty one waits, or requests could wait for each other.</param>
-    /// <param name="bytes">The amount.</param>
-    /// <param name="offset">How many bytes of the request precede this body.</param>
+    /// <param name="memory">Its reservation.</param>
+    /// <param name="charge">The amount to wait for.</param>
+    /// <param name="body">How many bytes of the request precede the body, how many it has, and how many came.</param>
     /// <param name="timeout">How long it may wait.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <returns>False if it can't wait, or got no memory in time.</returns>
     public async ValueTask<bool> WaitForMemoryAsync(
         HttpContext http,
         Reservation memory,
-        long bytes,
-        long offset,
+        long charge,
+        (long Offset, long Length, long Received) body,
         TimeSpan timeout,
         CancellationToken stop
     )
     {
-        if (memory.Amount > 0)
-        {
-            return false;
-        }
-
         var connection = http.Features.Get<TrackedConnection>();
-        using var unread = connection is { Unread: not null, Input: { } input } ? input.Pool.Open(input.Owner) : null;
-        if (unread?.TryResize(Math.Min(bytes, StreamWindow)) == true)
-        {
-            // A longer body may exceed the window by the little that was read before.
-            ReportRead(http, offset + bytes);
-        }
-        else if (connection is { ShortRequests: > 1 })
+        var held = connection?.Unread is null ? memory.Amount : Math.Min(body.Length, body.Received + StreamWindow);
+        using var unread = connection?.Input is { } input ? input.Pool.Open(input.Owner) : null;
+        if (held > 0 && unread?.TryResize(held) != true)
         {
             return false;
         }
 
-        return await memory.TryResizeAsync(bytes, timeout, Time, stop);
+        ReportRead(http, body.Offset + body.Length);
+        memory.Dispose();
+        return await memory.TryResizeAsync(charge, timeout, Time, stop);
     }
 
     /// <summary>
@@ -189,18 +183,26 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
                 if (length > UnchargedBytes)
                 {
-                    // Reserve all that was announced, or many bodies could each get a part, and none complete.
-                    var charge = ChargeOf(Math.Clamp(http.Request.ContentLength ?? 0, length, maxLength), isJson);
+                    // A slow upload holds only what has arrived. Its copies are made when it is complete.
+                    var charge = read.IsCompleted ? ChargeOf(length, isJson) : length;
                     memory ??= Open(http, owner);
 
                     // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
-                    if (!memory.TryResize(charge, Admission.OrAlone))
+                    if (charge > memory.Amount && !memory.TryResize(charge, Admission.OrAlone))
                     {
                         stallTimer?.Change(Timeout.Infinite, Timeout.Infinite);
-                        if (!await WaitForMemoryAsync(http, memory, charge, offset: 0, timeout, stop))
+
+                        // Wait for all that was announced, or many bodies could each get a part, and none complete.
+                        var announced = read.IsCompleted ? length : http.Request.ContentLength;
+                        charge = Math.Max(charge, Math.Min(announced ?? 0, maxLength));
+                        var body = (Offset: 0L, Length: announced ?? (length + StreamWindow), Received: length);
+                        var startedAt = Time.GetTimestamp();
+                        if (!await WaitForMemoryAsync(http, memory, charge, body, timeout, stop))
                         {
                             return Discard(ReceiveStatus.OutOfMemory, reader, read.Buffer, memory);
                         }
+
+                        timeout -= Time.GetElapsedTime(startedAt);
                     }
                 }
 

@@ -71,8 +71,7 @@ internal sealed class TrackedConnection(
     /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
     public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;
 
-    /// <summary>How many of its requests in progress are no streams.</summary>
-    public int ShortRequests => Volatile.Read(ref _activeRequests) - Charges.Streams;
+    private int ShortRequests => Volatile.Read(ref _activeRequests) - Charges.Streams;
 
     /// <summary>The timestamp at which its last request ended, or at which it was accepted.</summary>
     public long IdleSince => Volatile.Read(ref _idleSince);

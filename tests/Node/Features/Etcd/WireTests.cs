@@ -30,7 +30,8 @@ public sealed class WireTests
                 }
         );
 
-    private static readonly BodyReceiver _room = new(new MemoryBudget("bodies", 8 << 20), TimeSpan.FromMinutes(1));
+    // One for each sample: only a server ends a request, so here nothing releases the memory of a truncated message.
+    private static BodyReceiver NewRoom() => new(new MemoryBudget("bodies", 8 << 20), TimeSpan.FromMinutes(1));
 
     [Fact]
     public void Messages_come_out_however_they_are_cut() =>
@@ -82,6 +83,7 @@ public sealed class WireTests
                     var (read, fault) = Read(stream[..Math.Max(0, stream.Length - lost)].Chunk(length));
                     Assert.True(read.Count <= stream.Length / 5);
                     Assert.True(fault is null || (fault.Code != StatusCode.Ok && fault.Text.Length > 0));
+                    Assert.NotEqual(EtcdStatus.TooManyRequests, fault);
                 },
                 iter: 5000
             );
@@ -115,7 +117,7 @@ public sealed class WireTests
                     {
                         Request = { Body = new MemoryStream(Encoding.UTF8.GetBytes(text)) },
                     };
-                    var stream = new JsonStream(http, _room, new DecodeLimiter(), isStream: true);
+                    var stream = new JsonStream(http, NewRoom(), new DecodeLimiter(), isStream: true);
                     for (var count = 0; ; count++)
                     {
                         var reading = stream.ReadAsync(TxnRequest.Parser, TestContext.Current.CancellationToken);
@@ -157,9 +159,9 @@ public sealed class WireTests
     private static async Task<(List<PutRequest> Read, EtcdStatus? Fault)> ReadAllAsync(PipeReader input)
     {
         var read = new List<PutRequest>();
+        var memory = new GrpcStream(new DefaultHttpContext(), NewRoom(), new(), GrpcFrames.MaxMessageLength);
         while (true)
         {
-            var memory = new GrpcStream(new DefaultHttpContext(), _room, new(), GrpcFrames.MaxMessageLength);
             var (message, fault) = await GrpcFrames.ReadAsync(
                 input,
                 PutRequest.Parser,

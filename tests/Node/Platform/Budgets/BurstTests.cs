@@ -1,3 +1,5 @@
+using System.Net;
+using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Etcd;
@@ -17,9 +19,11 @@ namespace RaftCluster.Tests.Node.Platform.Budgets;
 public sealed class BurstTests : IAsyncLifetime
 {
     private const int Length = 300_000;
+    private const int FirstPart = 20_000;
     private const string Patient = "Raft-Wait: 1m";
 
     private static readonly string _long = new('v', Length);
+    private static readonly string _transaction = $$"""{"then":[{"op":"put","key":"b","value":"{{_long}}"}]}""";
 
     private TestNode _node = null!;
     private EtcdClient _client = null!;
@@ -130,6 +134,61 @@ public sealed class BurstTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_put_without_memory_does_not_stop_the_renewals_of_its_connection()
+    {
+        var lease = await _client.CallAsync<LeaseGrantResponse>(
+            "Lease/LeaseGrant",
+            new LeaseGrantRequest { TTL = 600 }
+        );
+        await using var renewals = await _client.OpenAsync("Lease/LeaseKeepAlive");
+        await RenewAsync();
+        using var bodies = Budgets.Bodies.Fill();
+        using var unread = Budgets.UnreadInput.Fill();
+
+        var put = _client.FailAsync("KV/Put", Put("c", Length));
+        await Eventually.HoldsAsync("it has ended, or waits", () => put.IsCompleted || Budgets.Bodies.HasWaiters);
+
+        Assert.False(Budgets.Bodies.HasWaiters);
+        Assert.Equal(EtcdStatus.TooManyRequests, await put);
+        await RenewAsync();
+
+        async Task RenewAsync()
+        {
+            await renewals.SendAsync(new LeaseKeepAliveRequest { ID = lease.ID });
+            Assert.Equal(600, (await renewals.ReadAsync<LeaseKeepAliveResponse>()).TTL);
+        }
+    }
+
+    [Fact]
+    public async Task Slow_uploads_hold_only_what_has_arrived()
+    {
+        using var others = Budgets.Bodies.Leave(4 * Length);
+        var slow = await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => StartUploadAsync(HttpVersion.Version11)));
+        await Eventually.HoldsAsync("they have begun", () => Budgets.Bodies.Used >= others.Amount + (5 * FirstPart));
+
+        Assert.Equal(others.Amount + (5 * FirstPart), Budgets.Bodies.Used);
+        Assert.Equal(200, (await _node.SendAsync("POST", "/v1/txn", _transaction, Patient)).Status);
+        Assert.All(await Task.WhenAll(slow.Select(finish => finish())), static status => Assert.Equal(200, status));
+    }
+
+    [Theory, InlineData(1, 1), InlineData(2, 0)]
+    public async Task An_upload_that_has_begun_waits_as_unread_input(int major, int minor)
+    {
+        var finish = await StartUploadAsync(new Version(major, minor));
+        await Eventually.HoldsAsync("it has begun", () => Budgets.Bodies.Used == FirstPart);
+        var others = Budgets.Bodies.Fill();
+
+        var writing = finish();
+        await Eventually.HoldsAsync("it waits", () => Budgets.Bodies.HasWaiters);
+        Assert.Equal(others.Amount, Budgets.Bodies.Used);
+        Assert.InRange(Budgets.UnreadInput.Used, FirstPart, 3 * Length);
+        others.Dispose();
+
+        Assert.Equal(200, await writing);
+        await Eventually.HoldsAsync("all is back", () => Budgets.Bodies.Used + Budgets.UnreadInput.Used == 0);
+    }
+
+    [Fact]
     public async Task The_timeout_of_a_slow_upload_begins_when_it_has_arrived()
     {
         await using var upload = await _client.OpenAsync("KV/Put");
@@ -172,5 +231,30 @@ public sealed class BurstTests : IAsyncLifetime
         Assert.InRange(TakeAll("other"), 100, 200);
 
         int TakeAll(string owner) => Enumerable.Range(0, 5000).Count(_ => streams.TryReserve(Feed, owner) is not null);
+    }
+
+    /// <summary>Sends the first part of a transaction. The result sends the rest, and returns the status.</summary>
+    private async Task<Func<Task<int>>> StartUploadAsync(Version version)
+    {
+        var body = Encoding.UTF8.GetBytes(_transaction);
+        var content = new StreamContentOfMessages { Headers = { ContentLength = body.Length } };
+        var request = new HttpRequestMessage(HttpMethod.Post, "/v1/txn")
+        {
+            Version = version,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Headers = { { "Raft-Wait", "1m" } },
+            Content = content,
+        };
+        var sending = (version.Major == 1 ? _node.Http : _node.Http2).SendAsync(request);
+        var output = await content.Output;
+        await output.WriteAsync(body.AsMemory(0, FirstPart));
+        await output.FlushAsync();
+        return async () =>
+        {
+            await output.WriteAsync(body.AsMemory(FirstPart));
+            content.End();
+            using var response = await sending;
+            return (int)response.StatusCode;
+        };
     }
 }

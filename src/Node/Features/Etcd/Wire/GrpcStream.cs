@@ -132,8 +132,14 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     public async ValueTask<bool> ReserveAsync(int length, CancellationToken stop) =>
         TryReserve(length)
         || (
-            await bodies.WaitForMemoryAsync(http, _message!, length, _consumed, EtcdLimits.MaxMemoryWait, stop)
-            && TryReserve(length)
+            await bodies.WaitForMemoryAsync(
+                http,
+                _message!,
+                length,
+                (_consumed, length, Received: 0),
+                EtcdLimits.MaxMemoryWait,
+                stop
+            ) && TryReserve(length)
         );
 
     /// <summary>
