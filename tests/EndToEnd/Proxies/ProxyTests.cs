@@ -90,7 +90,7 @@ public sealed class ProxyTests(SharedCluster shared) : SharedClusterTests(shared
         Assert.NotNull((await client.GetAsync(key, cancellation: Stop)).Row);
     }
 
-    /// <summary>The proxy sends every third request to the paused node, and would wait there for an hour.</summary>
+    /// <summary>The proxy sends a third of the traffic to the paused node, and would wait there for an hour.</summary>
     private async Task ReadBesideSilentNodeAsync(RaftClusterClient client, string key)
     {
         var follower = Cluster.Others(await Cluster.LeaderAsync()).First();
