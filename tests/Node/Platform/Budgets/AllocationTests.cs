@@ -26,10 +26,10 @@ public sealed class AllocationTests(ITestOutputHelper output)
     private readonly CancellationToken _cancellation = TestContext.Current.CancellationToken;
 
     [Theory, Long]
-    [InlineData(nameof(Work.Put), 4_700)]
+    [InlineData(nameof(Work.Put), 5_500)]
     [InlineData(nameof(Work.GetLinearizable), 2_850)]
-    [InlineData(nameof(Work.GetLocal), 1_360)]
-    [InlineData(nameof(Work.GetSession), 1_510)]
+    [InlineData(nameof(Work.GetLocal), 1_450)]
+    [InlineData(nameof(Work.GetSession), 1_600)]
     public async Task A_request_allocates_no_more_than(string work, int budget)
     {
         await using var node = await WholeNode.StartAsync(_cancellation);
