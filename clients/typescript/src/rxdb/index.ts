@@ -106,7 +106,12 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   claimRows().catch((failure: unknown) => replication.subjects.error.next(
     newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' })))
   if (collection.database.multiInstance) {
-    const checkWrite = () => end.signal.aborted ? undefined : claimRows()
+    // Nor may it write while the stored documents belong to other rows, whose replication would send them later.
+    const claimStored = untilDone(async () => {
+      await claimRows()
+      await bindStored(collection, { rows, user: await storedUser(collection, rows) }, copyDocuments)
+    })
+    const checkWrite = () => end.signal.aborted ? undefined : claimStored()
     collection.preInsert(checkWrite, false)
     collection.preSave(checkWrite, false)
     collection.preRemove(checkWrite, false)

@@ -398,6 +398,9 @@ await until(() => held.length > 0)
 const mismatch = await new Promise(resolve => inTab(following, 'own/').error$.subscribe(resolve))
 assert.match(mismatch.parameters.errors[0].message, /belongs to full\/shared\//)
 await assert.rejects(following.collection.insert({ id: 'diary', title: 'own' }), /belongs to full\/shared\//)
-await leading.collection.insert({ id: 'milk', title: 'shared' })
+
+// No other tab is open, but the stored documents belong to other rows.
+held.length = 0
+await assert.rejects(leading.collection.insert({ id: 'diary', title: 'own' }), /belongs to absent\/bob\//)
 console.log('done')
 process.exit(0)
