@@ -112,7 +112,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         );
     }
 
-    /// <summary>Lists the defined roles that the caller may see. Programs expect that they can delete each.</summary>
+    /// <summary>Lists the built-in roles, and the defined roles that the caller may see.</summary>
     public ValueTask<Reply> ListAsync(EtcdCall call, AuthRoleListRequest request) =>
         rows.ReadAsync(
             call,
@@ -121,7 +121,8 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 var defined = view.Range(SystemTables.Roles, KeyRange.All, view.Position.Revision)
                     .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
                     .Where(name => MaySee(call, view, name));
-                return Reply.Of(new AuthRoleListResponse { Header = headers.At(NoRevision), Roles = { defined } });
+                var all = Rights.Names.Where(static role => AccessRows.BuiltInRightOf(role) is not null).Union(defined);
+                return Reply.Of(new AuthRoleListResponse { Header = headers.At(NoRevision), Roles = { all } });
             }
         );
 

@@ -184,8 +184,9 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             builtIn = AccessRows.Root;
         }
 
-        // Every user has the right to monitor, which nobody has granted and nobody can revoke.
-        var roles = user.Right == Right.Monitor ? defined : defined.Append(builtIn);
+        // Every new user has the right to monitor, so it is listed only if the user has no defined role.
+        var omitsBuiltIn = user.Right == Right.Monitor && defined.Count > 0;
+        var roles = omitsBuiltIn ? defined : defined.Append(builtIn);
         return roles.Distinct().Order(StringComparer.Ordinal);
     }
 
