@@ -20,6 +20,17 @@ def write_site_tokens(folder, tokens):
         new.replace(folder / f"{site[0]}-tokens")
 
 
+def without_swept_tokens(expected, actual):
+    """A leader removes a token a day after its end, in a sweep that may come before or after the question."""
+    if expected.get("status") != 200 or actual.get("status") != 200 or "items" not in expected.get("body", {}):
+        return expected
+    day_ago = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() - 86400))
+    listed = {token["name"] for token in actual["body"]["items"]}
+    items = [token for token in expected["body"]["items"]
+             if token["name"] in listed or token.get("expires", day_ago) >= day_ago]
+    return {**expected, "body": {**expected["body"], "items": items}}
+
+
 class Record:
     """The questions of one release, in stages."""
 
@@ -40,7 +51,8 @@ class Record:
 
             def is_equal():
                 actual = self.answer(question)
-                found[:], status[0] = differences(place, expected, actual), actual.get("status")
+                wanted = without_swept_tokens(expected, actual) if question["path"] == "/v1/tokens" else expected
+                found[:], status[0] = differences(place, wanted, actual), actual.get("status")
                 return not found
 
             if not is_equal() and (question.get("soon") or status[0] == 503):
