@@ -43,9 +43,9 @@ resources:
 options:
   log-format: json
 
-# The chart generates a CA and a token for a new cluster, and keeps them. It refuses to where that could replace a running
-# cluster's: under 'helm template', which can't see them, and when the pods have other secrets. true allows it anyway.
-# With Argo CD, leave it false and bring your own secrets: every rendering would make new ones.
+# The chart generates a CA and a token once, and keeps them. Under 'helm template', which can't see them, a Job does that.
+# It refuses an upgrade that would give the pods new ones in the place of others. true allows that, and puts new secrets
+# into every output of 'helm template'.
 generateSecrets: false
 
 tls:

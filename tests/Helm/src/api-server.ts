@@ -8,7 +8,7 @@ import { kill, scratch, send, start, until } from './programs.js'
 
 const url = 'https://127.0.0.1:6443'
 const token = randomUUID()
-const certificate = join(scratch, 'apiserver.crt')
+export const certificate = join(scratch, 'apiserver.crt')
 const servers: ChildProcess[] = []
 
 export const kubeconfig = join(scratch, 'kubeconfig')
@@ -43,10 +43,11 @@ export async function stopApiServer(): Promise<void> {
 
 /** Sends a request that must succeed. A PATCH is a server-side apply, which rejects unknown fields. */
 export async function call(method: string, path: string, body?: object): Promise<string> {
+  const type = method === 'PATCH' ? 'application/apply-patch+yaml' : 'application/json'
   const response = await send(url + path, {
     method,
     ca: readFileSync(certificate),
-    headers: { authorization: `Bearer ${token}`, 'content-type': 'application/apply-patch+yaml' },
+    headers: { authorization: `Bearer ${token}`, 'content-type': type },
   }, body && JSON.stringify(body))
   assert.ok(response.status < 300, `${method} ${path}: ${response.body}`)
   return response.body

@@ -33,6 +33,7 @@ export interface Volume {
 }
 
 export interface PodSpec {
+  serviceAccountName?: string
   containers: Container[]
   volumes: Volume[]
   securityContext: { fsGroup: number }

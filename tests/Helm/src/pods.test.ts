@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { apply, startApiServer, stopApiServer } from './api-server.js'
 import { createNetwork, gateway, image, Kubelet } from './kubelet.js'
-import { decode, find, type Job } from './objects.js'
+import { decode, find, type Job, type PodSpec, type Resource } from './objects.js'
 import { kill, run, scratch, send, start, until } from './programs.js'
 import { Release } from './release.js'
 
@@ -82,6 +82,11 @@ describe('a new cluster', () => {
     assert.notEqual(await send(`http://${gateway}:8001/livez`).then(response => response.status, () => 0), 200)
     const monitor = await kubelet.raftctl(0, 'token create prometheus --role monitor')
     assert.equal((await get('/metrics', monitor)).status, 200)
+  })
+
+  test('the pod of helm test succeeds', async () => {
+    const { metadata, spec } = find<Resource<PodSpec>>(await release.rendered('hooks'), 'Pod')
+    await kubelet.runJob({ metadata, spec: { template: { metadata, spec } } } as Job)
   })
 
   test('it grows to five, and a node that missed that follows a new member', async () => {
@@ -159,9 +164,11 @@ describe('a cluster that is restored from that archive', () => {
     assert.equal(await kubelet.raftctl(2, 'get greeting'), 'hello')
   })
 
-  test('two upgrades switch it to TLS', async () => {
+  test('two renderings switch it to TLS, with the certificate that the Job has issued', async () => {
+    // An apply would leave the archive's variables, which belong to Helm.
+    await release.deploy({ image, tls: { enabled: false } })
     for (const tls of [{ optional: true }, {}]) {
-      await release.deploy({ image, tls })
+      await release.sync({ image, tls, initialReplicas: 0 })
       await restartInTurn(2, 1, 0)
     }
     const token = decode(await release.get('Secret', 'raftcluster-admin'), 'token')

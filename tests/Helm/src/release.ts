@@ -1,6 +1,8 @@
-import { apply, call, kubeconfig, pathOf } from './api-server.js'
-import { parse, type Job, type PodSpec, type Resource, type StatefulSet } from './objects.js'
-import { run } from './programs.js'
+import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { apply, call, certificate, kubeconfig, pathOf } from './api-server.js'
+import { find, parse, type Job, type PodSpec, type Resource, type StatefulSet } from './objects.js'
+import { run, scratch } from './programs.js'
 
 export const chart = 'deploy/helm/raftcluster'
 
@@ -27,6 +29,22 @@ export class Release {
   deploy(values: object = {}, ...args: string[]): Promise<string> {
     const command = ['upgrade', '--install', 'raftcluster', chart, '--reset-values', '--no-hooks', ...args]
     return this.helm([...command, '--values=-'], JSON.stringify(values))
+  }
+
+  /** Applies a rendering as GitOps tools do, and runs its Job's script on this machine, with the Job's rights. */
+  async sync(values: object = {}): Promise<string> {
+    const objects = await template(values, `--namespace=${this.namespace}`)
+    for (const object of objects) await apply(this.namespace, object)
+    const job = find<Job>(objects, 'Job')
+    const { serviceAccountName = '', containers } = await this.createPod(job.metadata.name, job.spec.template)
+    const [{ args = [], env = [] }] = containers
+    const path = `${pathOf(this.namespace, 'v1', 'ServiceAccount', serviceAccountName)}/token`
+    const account = mkdtempSync(join(scratch, 'account-'))
+    const { status } = JSON.parse(await call('POST', path, { spec: {} })) as { status: { token: string } }
+    writeFileSync(join(account, 'token'), status.token)
+    copyFileSync(certificate, join(account, 'ca.crt'))
+    return run('env', [...env.map(({ name, value = this.namespace }) => `${name}=${value}`), `ACCOUNT=${account}`,
+      'KUBERNETES_SERVICE_HOST=127.0.0.1', 'KUBERNETES_SERVICE_PORT=6443', 'sh', '-c', args[0].split('$$').join('$')])
   }
 
   /** Its objects, or its hooks, as Helm has rendered them. */

@@ -1,12 +1,13 @@
 // Installs and upgrades against the real kube-apiserver.
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { apply, call, pathOf, startApiServer, stopApiServer } from './api-server.js'
-import { find, parse, variable, type Job } from './objects.js'
+import { decode, find, parse, variable, type Job } from './objects.js'
 import { root, until } from './programs.js'
-import { Release } from './release.js'
+import { Release, template } from './release.js'
 
 before(startApiServer)
 after(stopApiServer)
@@ -24,9 +25,9 @@ test('secrets and the record of growth outlast an upgrade and an uninstall', asy
   const release = await Release.prepare('kept')
   assert.match(await release.deploy(), /kubectl -n kept exec raftcluster-0 -- raftctl status/)
   const secrets = await secretsOf(release)
-  const { template } = (await release.statefulSet()).spec
+  const pod = (await release.statefulSet()).spec.template
   assert.match(await release.deploy(), /No pod was ready/)
-  assert.deepEqual((await release.statefulSet()).spec.template, template, 'no pod restarts')
+  assert.deepEqual((await release.statefulSet()).spec.template, pod, 'no pod restarts')
   assert.equal(await foundersOf(release), 3)
 
   await release.deploy({ replicas: 5 })
@@ -54,6 +55,42 @@ test('a new name or a deleted certificate gets a certificate of the same CA', as
 
   await release.delete('Secret', 'raftcluster-ca')
   await assert.rejects(release.deploy(), /raftcluster-ca, is missing/)
+})
+
+test('without Helm, a Job creates the secrets once, and issues certificates of the same CA', async () => {
+  const release = await Release.prepare('synced')
+  await release.sync()
+  const [token, ca, first] = await secretsOf(release)
+  assert.equal(await release.sync({ replicas: 5 }), '')
+  assert.deepEqual(await secretsOf(release), [token, ca, first])
+
+  const values = { tls: { extraNames: ['10.0.0.1'] } }
+  await release.sync(values)
+  const secret = await release.get('Secret', 'raftcluster-tls')
+  const certificate = new X509Certificate(decode(secret, 'tls.crt'))
+  assert.ok(certificate.checkIP('10.0.0.1') && certificate.checkHost('raftcluster-8.raftcluster-nodes.synced.svc'))
+  assert.ok(certificate.verify(new X509Certificate(decode(secret, 'ca.crt')).publicKey))
+  await release.delete('Secret', 'raftcluster-tls')
+  await release.sync(values)
+  const [sameToken, sameCa, renewed] = await secretsOf(release)
+  assert.deepEqual([sameToken, sameCa, renewed?.['ca.crt']], [token, ca, ca?.['tls.crt']])
+
+  await release.delete('Secret', 'raftcluster-ca')
+  await assert.rejects(release.sync(), /raftcluster-tls needs a new certificate/)
+})
+
+test('the Job keeps the secrets of an earlier rendering, and protects them from pruning', async () => {
+  const release = await Release.prepare('inherited')
+  for (const object of await template({ generateSecrets: true }, '--namespace=inherited')) {
+    await apply(release.namespace, object)
+  }
+  const secrets = await secretsOf(release)
+  await release.sync()
+  assert.deepEqual(await secretsOf(release), secrets)
+  for (const name of ['admin', 'ca', 'tls']) {
+    const { metadata } = await release.get('Secret', `raftcluster-${name}`)
+    assert.match(JSON.stringify(metadata.annotations), /Prune=false/)
+  }
 })
 
 test('an upgrade that forgets the secrets of the cluster is refused', async () => {

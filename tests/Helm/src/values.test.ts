@@ -63,7 +63,7 @@ test('each pod finds its priority in the file with its name', async () => {
 test('with existing secrets, two renderings are equal and have no secret', async () => {
   const objects = await template(ownSecrets)
   assert.deepEqual(await template(ownSecrets), objects)
-  assert.ok(objects.every(object => object.kind !== 'Secret'))
+  assert.ok(objects.every(object => object.kind !== 'Secret' && object.kind !== 'Job'))
 })
 
 test('without an API server, only initialReplicas nodes start a cluster', async () => {
@@ -77,9 +77,10 @@ test('without an API server, only initialReplicas nodes start a cluster', async 
   assert.equal(await founders({ initialReplicas: 0 }), undefined)
 })
 
-test('without an API server, no CA and no token is generated unasked', async () => {
-  await assert.rejects(template({ auth: ownSecrets.auth }), /would replace the CA/)
-  await assert.rejects(template({ tls: ownSecrets.tls }), /would replace the token/)
+test('without an API server, two renderings of the defaults are equal, and have no secret and no test', async () => {
+  const objects = await template({})
+  assert.deepEqual(await template({}), objects)
+  assert.ok(objects.every(object => object.kind !== 'Secret' && object.kind !== 'Pod'))
 })
 
 test('the usual values of charts reach the objects', async () => {
@@ -162,6 +163,5 @@ const wrong: [object, RegExp][] = [
 for (const [values, message] of wrong) {
   test(`${JSON.stringify(values)} is rejected`, () =>
     // The first line is the command.
-    assert.rejects(template({ generateSecrets: true, ...values }), (error: Error) =>
-      message.test(error.message.replace(/.*/, ''))))
+    assert.rejects(template(values), (error: Error) => message.test(error.message.replace(/.*/, ''))))
 }

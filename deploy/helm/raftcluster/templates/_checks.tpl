@@ -67,7 +67,7 @@
 {{- end }}
 
 {{/*
-Rejects a generated Secret that would, or might, replace the one that the nodes and clients know. It takes a dict:
+Rejects a generated Secret that would replace the one that the nodes and clients know. It takes a dict:
 
   root    the chart's context
   value   tls or auth
@@ -81,10 +81,6 @@ Rejects a generated Secret that would, or might, replace the one that the nodes 
 {{- $what := eq .value "tls" | ternary "CA" "token" }}
 {{- $remedy := printf "Set %s.existingSecret, or allow it with --set generateSecrets=true." .value }}
 {{- if not $root.Values.generateSecrets }}
-  {{- if empty (lookup "v1" "PersistentVolumeClaim" $namespace "") }}
-    {{- fail (printf "Helm can't look into Kubernetes here, so every rendering would replace the %s. %s %s" $what $remedy
-        "For a preview, use --dry-run=server.") }}
-  {{- end }}
   {{- $set := lookup "apps/v1" "StatefulSet" $namespace (include "raftcluster.name" $root) }}
   {{- range $volume := dig "spec" "template" "spec" "volumes" list $set }}
     {{- $mounted := dig "secret" "secretName" "" $volume }}

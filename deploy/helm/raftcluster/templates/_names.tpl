@@ -45,10 +45,11 @@ labels:
 {{- end }}
 
 {{/*
-The DNS names of the nodes' certificate, as JSON. They cover the most pods that the schema allows, so growth needs no
-new certificate. The pods' bare names are the members' ids: a node that missed the growth knows a caller only by its id.
+The hosts and addresses of the nodes' certificate, and their checksum, as JSON. They cover the most pods that the schema
+allows, so growth needs no new certificate. The pods' bare names are the members' ids: a node that missed the growth
+knows a caller only by its id.
 */}}
-{{- define "raftcluster.certificateNames" -}}
+{{- define "raftcluster.certificate" -}}
 {{- $name := include "raftcluster.name" . }}
 {{- $names := list (printf "*.%s" (include "raftcluster.nodesDomain" .)) }}
 {{- range until 9 }}
@@ -58,7 +59,18 @@ new certificate. The pods' bare names are the members' ids: a node that missed t
   {{- $host := printf "%s.%s" $service $.Release.Namespace }}
   {{- $names = concat $names (list $service $host (printf "%s.svc" $host) (printf "%s.svc.cluster.local" $host)) }}
 {{- end }}
-{{- concat $names .Values.tls.extraNames | uniq | toJson }}
+{{- $names = concat $names .Values.tls.extraNames | uniq }}
+{{- /* This name is not in the checksum, so that a certificate without it stays. */}}
+{{- $hosts := list (printf "*.%s.cluster.local" (include "raftcluster.nodesDomain" .)) }}
+{{- $addresses := list }}
+{{- range $names }}
+  {{- if regexMatch "^[0-9.]+$|:" . }}
+    {{- $addresses = append $addresses . }}
+  {{- else }}
+    {{- $hosts = append $hosts . }}
+  {{- end }}
+{{- end }}
+{{- dict "hosts" $hosts "addresses" $addresses "checksum" (toJson $names | sha256sum) | toJson }}
 {{- end }}
 
 {{/* Empty for the namespace's default account. */}}

@@ -1,3 +1,13 @@
+{{/* Not empty if Helm can look into Kubernetes: even a list without items has members. */}}
+{{- define "raftcluster.canLook" -}}
+{{ if lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the generated Secrets are among the chart's objects. Otherwise secrets-job.yaml creates them. */}}
+{{- define "raftcluster.rendersSecrets" -}}
+{{ if or .Values.generateSecrets (include "raftcluster.canLook" .) }}true{{ end }}
+{{- end }}
+
 {{/*
 What Kubernetes has of this cluster, as JSON. Only install and upgrade can look: for 'helm template' all is empty.
 

@@ -1,4 +1,4 @@
-{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) -}}
+{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) (include "raftcluster.rendersSecrets" .) -}}
 {{- $secret := include "raftcluster.adminSecret" . }}
 {{- $stored := (lookup "v1" "Secret" .Release.Namespace $secret).data }}
 {{- include "raftcluster.checkSecret" (dict "root" . "value" "auth" "volume" "admin" "secret" $secret "isNew" (not $stored)) -}}

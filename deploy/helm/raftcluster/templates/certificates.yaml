@@ -1,16 +1,8 @@
 {{- $name := include "raftcluster.name" . }}
 {{- $secret := include "raftcluster.tlsSecret" . }}
-{{- $names := include "raftcluster.certificateNames" . | fromJsonArray }}
-{{- /* This name is not in the checksum below, so that a certificate without it stays. */}}
-{{- $hosts := list (printf "*.%s.cluster.local" (include "raftcluster.nodesDomain" .)) }}
-{{- $addresses := list }}
-{{- range $names }}
-  {{- if regexMatch "^[0-9.]+$|:" . }}
-    {{- $addresses = append $addresses . }}
-  {{- else }}
-    {{- $hosts = append $hosts . }}
-  {{- end }}
-{{- end }}
+{{- $certificate := include "raftcluster.certificate" . | fromJson }}
+{{- $hosts := $certificate.hosts }}
+{{- $addresses := $certificate.addresses }}
 {{- if .Values.tls.certManager.enabled -}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -28,13 +20,13 @@ spec:
   usages: [digital signature, server auth, client auth]
   privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
   issuerRef: {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
-{{- else if and .Values.tls.enabled (not .Values.tls.existingSecret) -}}
+{{- else if and .Values.tls.enabled (not .Values.tls.existingSecret) (include "raftcluster.rendersSecrets" .) -}}
 {{- $authority := (lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name)).data }}
 {{- $stored := lookup "v1" "Secret" .Release.Namespace $secret }}
 {{- $data := $stored.data }}
 {{- $isNew := not (or $stored $authority) }}
 {{- include "raftcluster.checkSecret" (dict "root" . "value" "tls" "volume" "tls" "secret" $secret "isNew" $isNew) }}
-{{- $checksum := toJson $names | sha256sum }}
+{{- $checksum := $certificate.checksum }}
 {{- /* Only a certificate that is missing, or has other names, is issued again. */}}
 {{- if ne $checksum (dig "metadata" "annotations" "checksum/names" "" $stored) }}
   {{- $ca := "" }}

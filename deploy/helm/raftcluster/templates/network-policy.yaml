@@ -3,9 +3,16 @@
 {{- if .Values.monitoring.serviceMonitor.enabled }}
   {{- $clients = concat $clients .Values.monitoring.serviceMonitor.from }}
 {{- end }}
+{{- $own := list }}
 {{- if .Values.signIn.issuers }}
-  {{- $job := dict "app.kubernetes.io/name" (printf "%s-issuers" (include "raftcluster.name" .)) }}
-  {{- $clients = append $clients (dict "podSelector" (dict "matchLabels" $job)) }}
+  {{- $own = append $own "issuers" }}
+{{- end }}
+{{- if include "raftcluster.canLook" . }}
+  {{- $own = append $own "test" }}
+{{- end }}
+{{- range $own }}
+  {{- $labels := dict "app.kubernetes.io/name" (printf "%s-%s" (include "raftcluster.name" $) .) }}
+  {{- $clients = append $clients (dict "podSelector" (dict "matchLabels" $labels)) }}
 {{- end -}}
 # Only nodes reach the peer port. This works where the network enforces policies.
 apiVersion: networking.k8s.io/v1
