@@ -40,7 +40,7 @@ public sealed partial class ApiPageTests
         foreach (var block in _page.Blocks())
         {
             var variables = new Dictionary<string, string>();
-            foreach (var (command, _) in block.Lines())
+            foreach (var (command, _, _) in block.Lines())
             {
                 if (Assignment().Match(command) is { Success: true } assigned)
                 {

@@ -66,12 +66,14 @@ internal sealed record ShellBlock(string Page, string Mark, string Code)
     /// <summary>The script that runs them, as in <c>```sh run by: .ci/containers</c>; otherwise null.</summary>
     public string? Runner => After("run by:");
 
-    /// <summary>Each command, and the comment behind it.</summary>
-    public IEnumerable<(string Command, string Comment)> Lines() =>
+    /// <summary>Each command, the comment behind it, and the lines with <c>#&gt;</c> below it.</summary>
+    public IEnumerable<(string Command, string Comment, string[] Output)> Lines() =>
         from line in Code.Replace("\\\n", " ", StringComparison.Ordinal)
+            .Replace("\n#> ", "\0", StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
-        let parts = line.Split(" # ", 2)
-        select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "");
+        let shown = line.Split('\0')
+        let parts = shown[0].Split(" # ", 2)
+        select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "", shown[1..]);
 
     private string? After(string prefix) =>
         Mark.StartsWith(prefix, StringComparison.Ordinal) ? Mark[prefix.Length..].Trim() : null;

@@ -26,11 +26,10 @@ public sealed class PageCommandTests : ClusterTests
         foreach (var page in pages)
         {
             await using var shell = new PageShell(Cluster);
-            foreach (
-                var (command, comment) in page.Blocks().Where(block => block.IsTyped).SelectMany(block => block.Lines())
-            )
+            var lines = page.Blocks().Where(block => block.IsTyped).SelectMany(block => block.Lines());
+            foreach (var (command, comment, output) in lines)
             {
-                if (await shell.TypeAsync(command, comment) is { } fault)
+                if ((await shell.TypeAsync(command, comment) ?? shell.FindMissing(output)) is { } fault)
                 {
                     failed.Add($"{page.Path}: {command}\n{fault}");
                 }

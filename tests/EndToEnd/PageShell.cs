@@ -11,10 +11,12 @@ namespace RaftCluster.Tests.EndToEnd;
 /// Types the commands of one page. A status that the comment of a <c>curl</c> begins with must be answered, and a
 /// problem code behind it too; otherwise the command must succeed. Members that a comment shows must be in the answer,
 /// and their numbers stand for those of the answer, in later lines too. For other commands a comment may begin with
-/// <c>exit code 1</c>.
+/// <c>exit code 1</c>. <c>kill -9 PID</c> kills the leader.
 /// </summary>
 internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 {
+    private const string KillLeader = "kill -9 PID";
+
     private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf ", "date "];
 
     private readonly Dictionary<string, string> _numbers = [];
@@ -27,12 +29,14 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     ];
 
     private string? _event;
+    private string _printed = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Whether a line can be typed here.</summary>
     public static bool Knows(string command) =>
-        Assignment().IsMatch(command)
+        command == KillLeader
+        || Assignment().IsMatch(command)
         || Array.Exists(_known, known => command.StartsWith(known, StringComparison.Ordinal));
 
     /// <summary>Types a line.</summary>
@@ -40,6 +44,18 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     public async Task<string?> TypeAsync(string command, string comment)
     {
         var here = Here(command);
+        _printed = "";
+        if (command == KillLeader)
+        {
+            // The node starts again, as under raftctl up.
+            var leader = await cluster.LeaderAsync();
+            await leader.KillAsync();
+            await cluster.LeaderAsync();
+            leader.Start();
+            await cluster.ReadyAsync();
+            return null;
+        }
+
         if (Assignment().IsMatch(command))
         {
             _assigned.Add(here);
@@ -61,10 +77,38 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
         // All commands of a line must succeed, not only its last.
         var (code, output, error) = await RunAsync($"set -e; {here}");
+        _printed = $"{output}\n{error}";
         var expected = ExitCodes().Match(comment) is { Success: true } said
             ? Number().Matches(said.Value).Select(number => int.Parse(number.Value, CultureInfo.InvariantCulture))
             : [0];
         return expected.Contains(code) ? null : $"exit code {code}, {output} {error}";
+    }
+
+    /// <summary>
+    /// Looks for the lines that a page shows in what the last command printed. <c>…</c> stands for any text, and a
+    /// revision for the one of this cluster, in later commands too.
+    /// </summary>
+    /// <returns>A description of the first line that is missing; null when none is.</returns>
+    public string? FindMissing(string[] shown)
+    {
+        foreach (var line in shown)
+        {
+            var pattern = string.Join(@"\s+", line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Regex.Escape))
+                .Replace("…", ".*", StringComparison.Ordinal);
+            var found = Regex.Match(_printed, $"^{Revision().Replace(pattern, @"(\d+)")}$", RegexOptions.Multiline);
+            if (!found.Success)
+            {
+                return $"no line is {line}\n{_printed}";
+            }
+
+            if (Revision().Match(pattern) is { Success: true } revision)
+            {
+                // The first line counts: a lease of an earlier page may end, and raise the revision, at any time.
+                _numbers.TryAdd(revision.Value, found.Groups[1].Value);
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Leaves the cluster as it was: its own members, and nothing in it.</summary>
@@ -137,6 +181,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
             $"{command} -sS {(isSaved ? "" : "-o answer")} -w '%{{http_code}}' --max-time 60"
         );
         var body = isSaved ? "" : await File.ReadAllTextAsync(Path.Combine(cluster.Folder, "answer"), Cancellation);
+        _printed = body;
         var told = $"{output} {error}\n{body}";
         var status = Status().Match(comment);
         if (
@@ -257,7 +302,11 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     [GeneratedRegex(@"127\.0\.0\.1:(?<port>[78]\d{3})")]
     private static partial Regex Address();
 
-    /// <summary>A number where a lease, a fence or a claim is named.</summary>
-    [GeneratedRegex("(?<before>/leases/|\\$leases/|lease=|\"claim\":|Raft-Fence: \\w+;)(?<number>\\d+)")]
+    /// <summary>A revision in the pattern of a line: behind that word, or as the first of several columns.</summary>
+    [GeneratedRegex(@"(?<=revision(?:"":|\\s\+))\d+|^\d+(?=\\s\+)")]
+    private static partial Regex Revision();
+
+    /// <summary>A number where a lease, a fence, a claim or a revision is named.</summary>
+    [GeneratedRegex("(?<before>watch --from |/leases/|\\$leases/|lease=|\"claim\":|Raft-Fence: \\w+;)(?<number>\\d+)")]
     private static partial Regex Id();
 }
