@@ -13,7 +13,7 @@ public sealed partial class TablesPageTests
     [Fact]
     public void Every_cell_has_an_entry_and_every_entry_a_cell()
     {
-        var rows = Page.Read("docs/start/tables.md").Rows().SkipWhile(row => row[0] != "Feature").ToList();
+        var rows = Page.Read("docs/replicate/features.md").Rows().SkipWhile(row => row[0] != "Feature").ToList();
 
         Assert.NotEmpty(_entries);
         Assert.Equal(

@@ -93,7 +93,10 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     {
         foreach (var line in shown)
         {
-            var pattern = string.Join(@"\s+", line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Regex.Escape))
+            var pattern = string.Join(
+                    @"\s+",
+                    line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(Regex.Escape)
+                )
                 .Replace("…", ".*", StringComparison.Ordinal);
             var found = Regex.Match(_printed, $"^{Revision().Replace(pattern, @"(\d+)")}$", RegexOptions.Multiline);
             if (!found.Success)
