@@ -130,10 +130,15 @@ internal sealed class SharedTables
             UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
             UsesRulesV4 = UsesRulesV2 && rules.GetInt32() >= 4;
 
-            // The member "origin" is there only while the site writes under a spare origin.
+            // The member "origin" is there only while the site does not write under its id.
             UsesSpareOrigin = json.RootElement.TryGetProperty("origin", out var spare);
             var origin = UsesSpareOrigin ? spare : json.RootElement.GetProperty("id");
             Origin = SiteNames.ParseOrigin(origin.GetString()!);
+
+            // A spare origin that has become the usual one is never given up, so no write may wait for that.
+            var isUsual =
+                json.RootElement.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin.GetString());
+            UsesSpareOrigin &= !(UsesRulesV4 && isUsual);
         }
     }
 }

@@ -126,6 +126,11 @@ internal static class RequestRouter
             return Rejected(route, $"the row's home does not share {table} with {sender} now; nothing was done");
         }
 
+        if (request.Options.From is { } from && RejectedIfCopy(request, rows, route, from) is { } ofCopy)
+        {
+            return ofCopy;
+        }
+
         if (found?.Definition is not { Homes.IsEmpty: false } definition)
         {
             return null;
@@ -177,11 +182,33 @@ internal static class RequestRouter
         };
     }
 
+    private static HomeRoute? RejectedIfCopy(RequestContext request, IRowReader rows, HomeRoute route, SendingSite from)
+    {
+        if (SiteRow.Read(rows, from.Site) is not { } site)
+        {
+            return null;
+        }
+
+        return request.Node.Sites?.Claims.Judge(site, from.Claim) switch
+        {
+            ClaimVerdict.Copy => Rejected(route, $"{SiteClaims.Explain(site)}; nothing was done"),
+            ClaimVerdict.Pending => Rejected(
+                route,
+                $"the row's home has not heard {site.Name} yet; nothing was done"
+            ) with
+            {
+                IsCatchingUp = true,
+            },
+            _ => null,
+        };
+    }
+
     private static HomeRoute RejectedUntilCaughtUp(HomeRoute route, TableDefinition definition, string home)
     {
         var why =
             $"the site {home} writes the row once it has synchronized with all sites of {route.Table}, "
-            + "since it was restored or has just got the table; nothing was done. "
+            + "since it was restored, has just got the table, or has started with --strict-homes; "
+            + "nothing was done. "
             + $"If they can't be reached, run 'raftctl table home {route.Table} "
             + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there";
         return Rejected(route, why) with { IsCatchingUp = true };

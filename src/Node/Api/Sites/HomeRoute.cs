@@ -27,4 +27,5 @@ internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevisi
 /// <summary>The site that sent a request to the home of its rows.</summary>
 /// <param name="Site">Its name.</param>
 /// <param name="Hash">The hash of the request as its client sent it; null when the request is still the same.</param>
-internal sealed record SendingSite(string Site, Hash128? Hash);
+/// <param name="Claim">Its newest position; the default if it has sent none.</param>
+internal sealed record SendingSite(string Site, Hash128? Hash, TimelinePosition Claim);

@@ -87,7 +87,7 @@ internal sealed class SiteChanges(
         // whether any revision did more than store a link's position. The other is the mark of the transaction just
         // before the first requested revision, by which the requesting site notices a rollback of this one.
         var hasPassedWrite = false;
-        var markBeforeFirst = (HistoryMark?)null;
+        var markBeforeFirst = (LinkPosition?)null;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
@@ -248,7 +248,10 @@ internal sealed class SiteChanges(
             );
         }
 
-        return null;
+        // Reading harms nobody, so a page does not wait for a pending verdict.
+        return request.Node.Sites?.Claims.Judge(site, accepted.Options.Claim) == ClaimVerdict.Copy
+            ? new Problem(ProblemCode.Conflict, SiteClaims.Explain(site))
+            : null;
     }
 
     // Responds with a page whose last transaction is too long for one buffer.

@@ -62,7 +62,9 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
         // Naming a restored cluster confirms that it is that site, so its links resume. It also clears the warnings
         // about a rollback (SetBackTime) and about changes that were missed (GapTime).
-        var put = (OwnSite.For(name, request.Node.Options.ClusterId, localSite) with { SetBackTime = null }).ToPut();
+        var options = request.Node.Options;
+        var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
+        var put = (OwnSite.For(name, options.ClusterId, localSite, namedTime) with { SetBackTime = null }).ToPut();
         var resumed = others
             .Where(static other => other.IsSuspended || other.GapTime is not null)
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Operations.Metrics;
@@ -23,7 +24,9 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         IsEndless = true,
     };
 
+    private readonly CancellationTokenSource _stop = new();
     private Rooms _rooms = null!;
+    private Task _removals = Task.CompletedTask;
 
     /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => [_document];
@@ -37,6 +40,13 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         _rooms = new Rooms(node.Feeds, new RoomHost(node), node.Budgets);
         node.Add(_rooms);
         node.WebSockets = this;
+        _removals = WhileLeading.RunAsync(
+            "removed documents",
+            node.Consensus,
+            (_, leadershipEnded) => new RemovedDocuments(node).RunAsync(leadershipEnded),
+            node.Consensus.Fail,
+            _stop.Token
+        );
 
         var metrics = node.Diagnosis.Metrics;
         metrics.Add(metrics.Define(Series), new DocumentsCollector(_rooms));
@@ -67,7 +77,13 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     public void BeginStop() => BackgroundTasks.StartJob("closing of rooms", _rooms.StopAsync);
 
     /// <inheritdoc/>
-    public ValueTask DisposeAsync() => _rooms.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _removals;
+        _stop.Dispose();
+        await _rooms.DisposeAsync();
+    }
 
     private static bool IsForDocument(Call call) =>
         call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal);

@@ -197,16 +197,19 @@ internal sealed class RequestOptions : CallerOptions
 
     /// <summary>
     /// Parses the header with which another site forwards a write to the home of its rows: the site's name, and
-    /// optionally the hash of the client's original request.
+    /// optionally the hash of the client's original request, and the site's position.
     /// </summary>
     private Problem? SetSendingSite(string name, string value)
     {
-        From = value.Split(' ') switch
+        var words = value.Split(' ');
+        var claim = Replication.Sites.SiteClaims.Read(words[^1]);
+        From = (claim is null ? words : words[..^1]) switch
         {
-            [var site] => new SendingSite(site, Hash: null),
+            [var site] => new SendingSite(site, Hash: null, claim ?? default),
             [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) => new SendingSite(
                 site,
-                StateMachine.Hash128.Read(Convert.FromHexString(hash))
+                StateMachine.Hash128.Read(Convert.FromHexString(hash)),
+                claim ?? default
             ),
             _ => null,
         };

@@ -38,8 +38,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <summary>
     /// Sends the request to a site. The condition and the lease (0 for none) use that site's revisions and lease ids.
     /// </summary>
-    public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0) =>
-        ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), HeadersFor(site, when), deadline);
+    public async ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0)
+    {
+        // A site of an earlier release rejects a header with a position.
+        var claim = site.Format >= PageFormats.Fourth ? await call.Api.Sites!.GetClaimAsync(deadline.Token) : default;
+        var headers = HeadersFor(site, when, claim);
+        return await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
+    }
 
     /// <summary>
     /// Queries a site for the row's revision there, and optionally for the id of its version, which only a read with
@@ -231,7 +236,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     }
 
     /// <summary>The client's options that are forwarded, its translated condition, and its idempotency key.</summary>
-    private List<(string Name, string? Value)> HeadersFor(SiteRow site, Precondition when)
+    private List<(string Name, string? Value)> HeadersFor(SiteRow site, Precondition when, TimelinePosition claim)
     {
         List<(string Name, string? Value)> headers =
         [
@@ -262,7 +267,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
             // shows the home that a retry is still the same request.
             var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
-            headers.Add((HeaderNames.FromSite, RequestRouter.LocalSiteOf(call.Api) + hash));
+            var position = claim.Timeline != 0 ? $" {SiteClaims.Text(claim)}" : "";
+            headers.Add((HeaderNames.FromSite, RequestRouter.LocalSiteOf(call.Api) + hash + position));
         }
 
         return headers;

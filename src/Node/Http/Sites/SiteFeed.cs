@@ -77,7 +77,11 @@ internal static class SiteFeed
         return (
             (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
             SiteIds.Read(Find("list")),
-            new PageOptions(Deltas: Find("deltas") == "1", Echo: Find("echo") == "1")
+            new PageOptions(
+                Deltas: Find("deltas") == "1",
+                Echo: Find("echo") == "1",
+                SiteClaims.Read(Find("at")) ?? default
+            )
         );
 
         string? Find(string name) => parameters.FirstOrDefault(one => one.Name == name)?.Value;

@@ -125,6 +125,18 @@ public sealed partial record NodeOptions
     )]
     public TimeSpan SiteBacklog { get; init; } = TimeSpan.FromDays(7);
 
+    [SwitchOption(
+        "strict-homes",
+        "after all nodes have restarted, write the rows whose home this site is only once it has heard the other sites"
+    )]
+    public bool StrictHomes { get; init; }
+
+    [SwitchOption(
+        "skip-replaced-events",
+        "if this cluster takes the name of a lost site, its subscriptions skip the earlier writes of that site"
+    )]
+    public bool SkipsReplacedEvents { get; init; }
+
     [CustomOption(
         "tls-cert",
         "FILE",

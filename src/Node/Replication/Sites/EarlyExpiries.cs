@@ -88,10 +88,10 @@ internal static class EarlyExpiries
     }
 
     /// <summary>The revision and time at which a table was shared; null if the history does not have them.</summary>
-    private static HistoryMark? StartOfSharing(IRowReader rows, Table table)
+    private static LinkPosition? StartOfSharing(IRowReader rows, Table table)
     {
         var lastUnsharedRevision = table.Definition.Sharing.Since;
-        return HistoryMark.Of(rows, lastUnsharedRevision + 1);
+        return LinkPosition.Of(rows, lastUnsharedRevision + 1);
     }
 
     /// <summary>
@@ -104,7 +104,7 @@ internal static class EarlyExpiries
         long id,
         long createdRevision,
         LeaseRecord lease,
-        Dictionary<string, HistoryMark?> sharingStarts
+        Dictionary<string, LinkPosition?> sharingStarts
     )
     {
         var isKeptAliveHere = local.IsKeptAlive(id);
@@ -118,7 +118,7 @@ internal static class EarlyExpiries
         return rows.RowsOfLease(id)
             .Any(row => sharingStarts.TryGetValue(row.Table, out var start) && MayBeKeptAlive(start));
 
-        bool MayBeKeptAlive(HistoryMark? sharingStart) =>
+        bool MayBeKeptAlive(LinkPosition? sharingStart) =>
             isKeptAliveHere || MayEarlierLeaderHaveRenewed(local, rows, lease, createdRevision, sharingStart);
     }
 
@@ -136,7 +136,7 @@ internal static class EarlyExpiries
         IRowReader rows,
         LeaseRecord lease,
         long createdRevision,
-        HistoryMark? sharingStart
+        LinkPosition? sharingStart
     )
     {
         // Only a lease that is known to be older than the sharing can have keep-alives from before it.

@@ -21,7 +21,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
-    /// <summary>Blocks writes to the rows whose home this site is, because it was restored or rolled back.</summary>
+    /// <summary>Blocks writes to the rows whose home this site is, because it may have lost some.</summary>
     public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
     {
         // Below this state version, the cluster can be downgraded to nodes that would ignore the block.

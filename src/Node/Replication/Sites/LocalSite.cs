@@ -57,6 +57,16 @@ internal sealed partial record LocalSite(
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 
+    /// <summary>The newest position that this node has applied.</summary>
+    public TimelinePosition Position
+    {
+        get
+        {
+            var timelines = Store.Timelines;
+            return timelines.At(timelines.Revision);
+        }
+    }
+
     /// <summary>The version of the merge rules that this site applies: 2 to 4, or null for version 1.</summary>
     public int? MergeRulesVersion
     {

@@ -49,6 +49,12 @@ internal sealed record OwnSite(
     /// </summary>
     public long? SetBackTime { get; init; }
 
+    /// <summary>
+    /// When this cluster took its name, in microseconds since 1970; null without
+    /// <c>--skip-replaced-events</c>. Earlier writes under that name are those of a lost cluster, and no events here.
+    /// </summary>
+    public long? NamedTime { get; init; }
+
     /// <summary>The key of its row. It is no valid site name.</summary>
     public static ReadOnlySpan<byte> Key => "$own"u8;
 
@@ -63,7 +69,7 @@ internal sealed record OwnSite(
     /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
     /// its identity.
     /// </summary>
-    public static OwnSite For(string name, ulong cluster, OwnSite? known)
+    public static OwnSite For(string name, ulong cluster, OwnSite? known, long? namedTime = null)
     {
         var id = SiteIds.New(name);
 #if CHAOS
@@ -72,7 +78,7 @@ internal sealed record OwnSite(
 #endif
         if (known?.Name != name)
         {
-            return new OwnSite(name, id, Lineage: id, Cluster: cluster);
+            return new OwnSite(name, id, Lineage: id, Cluster: cluster) { NamedTime = namedTime };
         }
 
         return known.Cluster == cluster

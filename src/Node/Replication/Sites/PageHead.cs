@@ -42,19 +42,19 @@ internal sealed record PageHead(
     /// Its transaction before the first requested one; null if not reported. If the requesting site remembers another
     /// transaction at that revision, the responding site was rolled back.
     /// </summary>
-    public HistoryMark? Before { get; init; }
+    public LinkPosition? Before { get; init; }
 
     /// <summary>
     /// Its transaction before <see cref="Next"/>, to compare with the next page's <c>Before</c>; null if not reported.
     /// </summary>
-    public HistoryMark? Last { get; init; }
+    public LinkPosition? Last { get; init; }
 
     /// <summary>
     /// The requesting site's transaction at the revision <see cref="Confirmed"/>; null if not reported. If the
     /// requesting site now has another one there, it was rolled back itself.
     /// </summary>
     [JsonPropertyName("mark")]
-    public HistoryMark? ConfirmedMark { get; init; }
+    public LinkPosition? ConfirmedMark { get; init; }
 
     /// <summary>
     /// Whether the request carried an id that the requesting site had already replaced, which shows that it was rolled

@@ -111,6 +111,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(cachedList?.Id ?? 0)}"
                 + (options.Deltas ? "; deltas=1" : "")
                 + (options.Echo ? "; echo=1" : "")
+                + (options.Claim.Timeline != 0 ? $"; at={SiteClaims.Text(options.Claim)}" : "")
         );
         var response = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         if (response.Content.Headers.ContentType?.MediaType != SitePage.ContentType)

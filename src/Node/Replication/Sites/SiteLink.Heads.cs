@@ -74,10 +74,10 @@ internal sealed partial class SiteLink
     }
 
     /// <summary>
-    /// Whether the other site's last transaction before this page has another time than when the link read it. That
+    /// Whether the other site's last transaction before this page has another position than when the link read it. That
     /// site was then rolled back, and has written the same revision again.
     /// </summary>
-    private bool HasReusedRevision(PageHead head) => HistoryMark.Differ(_cursor.Mark, head.Before);
+    private bool HasReusedRevision(PageHead head) => LinkPosition.Differ(_cursor.Mark, head.Before);
 
     /// <summary>
     /// Rejects the page of a site that was rolled back, and makes the retry start at the stored position.

@@ -112,7 +112,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var query = QueryOfNextPage();
         using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
         var deltas = AcceptsDeltas(self, site) ? new DeltaExpander() : null;
-        var options = new PageOptions(Deltas: deltas is not null, Echo: NeedsEcho);
+        var options = new PageOptions(Deltas: deltas is not null, Echo: NeedsEcho, local.Position);
         var page = await GetPageAsync(self, site, query, options, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
@@ -278,8 +278,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// <param name="RowReadAt">When it started from that row, as a timestamp of the monotonic clock.</param>
     /// <param name="Next">The other site's revision to request next.</param>
     /// <param name="Mark">
-    /// The revision and time of the other site's transaction before <c>Next</c>. If that site later reports another
-    /// time for this revision, it was rolled back.
+    /// The position of the other site's transaction before <c>Next</c>. If that site later reports another one for
+    /// this revision, it was rolled back.
     /// </param>
     /// <param name="HasPassedWrites">
     /// Whether the other site did more than store its links' positions in the revisions since the stored position.
@@ -289,7 +289,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         long RowRevision,
         long RowReadAt,
         long Next,
-        HistoryMark? Mark,
+        LinkPosition? Mark,
         bool HasPassedWrites
     );
 }

@@ -91,7 +91,7 @@ internal sealed partial class SitePageBuilder
         var head = _head with
         {
             Next = revision + 1,
-            Last = HistoryMark.Of(_rows, revision),
+            Last = LinkPosition.Of(_rows, revision),
         };
 
         // Forgotten tombstones are no longer stored. The first page carries the version vector that covers them, so

@@ -54,9 +54,9 @@ internal sealed partial class SitePageBuilder
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
     public SitePage ReadLog(long from)
     {
-        // Before and Last give the revision and time of the transaction before the page, and of its last one. If Before
+        // Before and Last give the positions of the transaction before the page, and of its last one. If Before
         // differs from the previous page's Last, the requesting site knows that this site was rolled back.
-        var before = HistoryMark.Of(_rows, from - 1);
+        var before = LinkPosition.Of(_rows, from - 1);
         var isCompacted = from < _rows.OldestRevision;
         var isNothingNew = from > _head.Revision;
         if (isCompacted || isNothingNew)
@@ -77,7 +77,7 @@ internal sealed partial class SitePageBuilder
             // An interrupted transaction has filled the page, so it is always the last one.
             _resumeAt = AddTransaction(iterator, progress: default);
             next = iterator.Revision + 1;
-            last = new HistoryMark(iterator.Revision, iterator.Time);
+            last = LinkPosition.Of(_rows, iterator);
         }
 
         return PageOf(_head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last });

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// Example: site B has applied the changes of A up to revision 100, and then the disks of A are rolled back to revision
-/// 90. The next page from B confirms revision 100, which A does not have, or has with another time. So A takes a new
+/// 90. The next page from B confirms revision 100, which A does not have, or has on another timeline. So A takes a new
 /// id. The link at B then discards its position, and copies the tables of A again.
 /// </remarks>
 /// <param name="local">This cluster.</param>
@@ -18,7 +18,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The confirmation in the last page that showed no rollback.</summary>
-    private (long Confirmed, HistoryMark? Mark) _lastChecked;
+    private (long Confirmed, LinkPosition? Mark) _lastChecked;
 
     /// <summary>
     /// Gives this site a new id if a page shows that it was rolled back. The other sites then treat it like a restored
@@ -27,7 +27,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <param name="self">This site's identity when it sent the request.</param>
     /// <param name="head">
     /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
-    /// and <c>ConfirmedMark</c> has the time of that transaction. <c>IsIdRetired</c> says that it has seen this site
+    /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
     /// replace the id in the request; an older release sends null.
     /// </param>
     /// <param name="stop">Cancels the wait.</param>
@@ -93,13 +93,9 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     {
         using var rows = local.Store.Read();
 
-        // The transaction that replaced this site's id is lost, or the confirmed revision does not exist here.
-        if (head.IsIdRetired == true || head.Confirmed > rows.Position.Revision)
-        {
-            return true;
-        }
-
-        // The revision exists, but with another time: this site has written it again since the rollback.
-        return head.ConfirmedMark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision));
+        // The lost transaction may be the one that replaced this site's id. Not every confirmation has a position.
+        return head.IsIdRetired == true
+            || head.Confirmed > rows.Position.Revision
+            || head.ConfirmedMark?.IsLostIn(rows) == true;
     }
 }

@@ -41,7 +41,7 @@ internal sealed record SiteRow(
     /// Identifies the other site's transaction at the revision <c>Position</c>; null if that site has not reported it.
     /// If that site later has a different transaction at this revision, it was rolled back.
     /// </summary>
-    public HistoryMark? Mark { get; init; }
+    public LinkPosition? Mark { get; init; }
 
     /// <summary>The number of the last comparison of both sites' rows that has started.</summary>
     public long Round { get; init; }

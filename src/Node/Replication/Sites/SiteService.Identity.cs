@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -8,6 +9,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </content>
 internal sealed partial class SiteService
 {
+    /// <summary>A follower never learns that an idle cluster has an identity, so it must not wait for long.</summary>
+    private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
+
     /// <summary>Completes once this site has a valid id, or needs none. The constructor checks that first.</summary>
     private readonly TaskCompletionSource _identityAssigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -34,6 +38,21 @@ internal sealed partial class SiteService
         }
 
         return HasIdentity;
+    }
+
+    /// <summary>
+    /// The position by which a home tells this cluster from a copy of its disks. The two differ only from the first
+    /// write after a start on, which chooses the origin.
+    /// </summary>
+    public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
+    {
+        if (!HasIdentity)
+        {
+            using var limit = new TimeLimit(_maxWaitForClaim, _local.Time, cancellation);
+            _ = await WaitForIdentityAsync(limit.Token);
+        }
+
+        return _local.Position;
     }
 
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
@@ -75,7 +94,8 @@ internal sealed partial class SiteService
         }
 
         // Generate the new id, and store it unless the row has changed meanwhile.
-        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self));
+        var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
+        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
         var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction

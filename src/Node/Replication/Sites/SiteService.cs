@@ -51,9 +51,10 @@ internal sealed partial class SiteService : IAsyncDisposable
         };
         _options = options;
         _log = log;
-        _origin = new SpareOrigin(local, LinkOf);
+        _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
         Client = new SiteClient(options, local.Time);
-        Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
+        Claims = new SiteClaims(local, Client, _stop.Token);
+        Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log) { HasCopy = Claims.HasRejectedCopyOf };
 
         // A new or restored site must get its id from the leader before it stamps a write, so writes of shared rows
         // wait for _identityAssigned. FindNewIdentity returns null if no new id is needed, and they may pass at once.
@@ -69,6 +70,9 @@ internal sealed partial class SiteService : IAsyncDisposable
 
     /// <summary>Sends requests to other sites.</summary>
     public SiteClient Client { get; }
+
+    /// <summary>Tells other sites from copies of their disks.</summary>
+    public SiteClaims Claims { get; }
 
     /// <summary>The risks that an operator should know of.</summary>
     public SiteWarnings Warnings { get; }

@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed record SiteWarning(string Kind, string Site, string Text);
 
 /// <summary>
-/// Finds the risks to shared tables that only an operator can resolve or judge. Two last as long as their cause: a site
-/// runs an old version, or the time of its log is ahead of its clock. Two are past events: this site was rolled back,
-/// or there was a gap, which means that another site had compacted changes before they arrived here.
+/// Finds the risks to shared tables that only an operator can resolve or judge. Three last as long as their cause: a
+/// site runs an old version, the time of its log is ahead of its clock, or a copy of it runs. Two are past events: this
+/// site was rolled back, or another site had compacted changes before they arrived here, which is called a gap.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
@@ -30,6 +30,7 @@ internal sealed partial class SiteWarnings(
     private const string HistoryAhead = "history-ahead";
     private const string RolledBack = "set-back";
     private const string Gap = "gap";
+    private const string Copy = "copy";
 
     // The risks that the last LogNew found. One that ends and returns is logged again.
     private HashSet<(string Kind, string Site)> _logged = [];
@@ -37,7 +38,10 @@ internal sealed partial class SiteWarnings(
     /// <summary>
     /// The kinds of risks that another site can have. A rollback is reported only by the site that had it.
     /// </summary>
-    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap];
+    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap, Copy];
+
+    /// <summary>Whether a second cluster claims to be a site.</summary>
+    public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
 
     /// <summary>Finds all risks.</summary>
     public List<SiteWarning> Find(IRowReader rows)
@@ -63,6 +67,11 @@ internal sealed partial class SiteWarnings(
             if (FormatIfRecent(site.GapTime) is { } time)
             {
                 found.Add(OfGap(self.Name, site.Name, time));
+            }
+
+            if (HasCopy(site))
+            {
+                found.Add(new SiteWarning(Copy, site.Name, SiteClaims.Explain(site)));
             }
         }
 

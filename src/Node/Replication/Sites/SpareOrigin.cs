@@ -24,7 +24,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf)
+/// <param name="blocksHomes">Whether a home writes only once it has caught up, however long that takes.</param>
+internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf, bool blocksHomes)
 {
     /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
@@ -99,6 +100,11 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
             if (FindAcquisition() is { } acquisition)
             {
+                if (blocksHomes)
+                {
+                    await HomeManager.BlockWritesAsync(local, stop);
+                }
+
                 await local.WriteOriginAsync(acquisition, stop);
                 _acquiredAt = local.Time.GetTimestamp();
                 return;
@@ -156,9 +162,25 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
         // A changed definition may have dropped a site that was never heard. That site may return with lost writes of
         // the usual origin, so the spare one takes its place for good.
-        var mayHaveDroppedSite = tables.Exists(table => table.Revision > (self.SpareSince ?? 0));
+        var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
         var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
         return (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
+    }
+
+    /// <summary>Blocking and unblocking a home also write the definition, but leave its edition as it is.</summary>
+    private bool WasRedefinedAfter(IRowReader rows, Table table, long revision)
+    {
+        if (table.Revision <= revision)
+        {
+            return false;
+        }
+
+        var isRetained = revision >= Math.Max(1, rows.OldestRevision);
+        var before = isRetained ? local.Definitions.Find(rows, table.Name, revision)?.Definition : null;
+        var now = table.Definition;
+        return before is null
+            || before.Sharing with { IsHeld = now.Sharing.IsHeld } != now.Sharing
+            || !before.Sites.SequenceEqual(now.Sites);
     }
 
     /// <summary>
@@ -200,11 +222,19 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
 
-    /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
+    /// <summary>Whether a leader has decided since this node started.</summary>
     /// <remarks>
-    /// A higher revision alone does not show that, because a starting node also applies entries from before its start.
-    /// So the time of the last transaction, which its <see cref="HistoryMark"/> has, is checked too.
+    /// Any write of another leader shows that. This leader's own jobs may write before it decides, so of its timeline
+    /// only the site's row counts. The time is checked too, because a starting node applies entries from before.
     /// </remarks>
-    private bool HasClusterContinued(IRowReader rows) =>
-        rows.Position.Revision > _startRevision && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
+    private bool HasClusterContinued(IRowReader rows)
+    {
+        var revision = rows.Position.Revision;
+        if (rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm)
+        {
+            revision = Math.Max(last.First - 1, rows.Get(SystemTables.Sites, OwnSite.Key, revision)?.Revision ?? 0);
+        }
+
+        return revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
+    }
 }

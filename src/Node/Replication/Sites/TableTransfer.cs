@@ -50,7 +50,7 @@ internal sealed class TableTransfer(
     private readonly List<SiteChange> _forgottenTombstones = [];
 
     /// <summary>The other site's transaction at the revision, stored so that its rollback can be detected.</summary>
-    private HistoryMark? _markAtRevision;
+    private LinkPosition? _markAtRevision;
 
     /// <summary>
     /// Whether all tables were empty here when the copy first started; null before that. A resumed copy keeps the
@@ -122,7 +122,7 @@ internal sealed class TableTransfer(
 
             // After a rollback, the revision has other rows than those that the earlier pages had.
             var hasSourceGoneBack =
-                page.Head.Site.Id != sourceId || HistoryMark.Differ(_markAtRevision, page.Head.Last);
+                page.Head.Site.Id != sourceId || LinkPosition.Differ(_markAtRevision, page.Head.Last);
             if (page.Head.Next == PageHead.Compacted || hasSourceGoneBack)
             {
                 IsRevisionCompacted = true;

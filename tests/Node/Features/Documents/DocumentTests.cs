@@ -320,6 +320,40 @@ public sealed class DocumentTests : IAsyncLifetime
         await bob.SaveAsync(Updates.Insert(2, 1));
     }
 
+    [Fact, Long]
+    public async Task Text_of_a_removed_document_does_not_return_from_another_site()
+    {
+        const string Removal = """
+            {"then":[{"op":"deleteRange","table":"t","prefix":"plan#"},
+            {"op":"put","table":"t","key":"plan#removed","value":{}},
+            {"op":"put","table":"t","key":"closed#removed","value":{}}]}
+            """;
+        await using var east = await TestSites.StartAsync("east");
+        await using var west = await TestSites.StartAsync("west");
+        await TestSites.ShareAsync("""{"sites":["east","west"],"conflicts":"newest"}""", east, west);
+        using var closed = await TestEditor.OpenAsync(west, "t/closed");
+        using var plan = await TestEditor.OpenAsync(west, "t/plan");
+        await closed.SaveAsync(Updates.Insert(1, 0));
+        await plan.SaveAsync(Updates.Insert(2, 0));
+        await TestSites.MeetAsync(east, west);
+        await TestSites.PartAsync(east, west);
+
+        await east.WriteAsync("POST", "/v1/txn", Removal);
+        await closed.SaveAsync(Updates.Insert(1, 1));
+        await west.SetAsync("plan%23note", "{}");
+        await plan.SaveAsync(Updates.Insert(2, 1));
+        await TestSites.LinkAsync(east, west);
+        await TestSites.MeetAsync(east, west);
+
+        await TestNode.WhenRowsAsync("the marker and the note are left", [east, west], () => Count("plan#") == 4);
+        Assert.Equal(6, Count("closed#"));
+
+        int Count(string prefix) =>
+            east.RowsOf()
+                .Concat(west.RowsOf())
+                .Count(row => row.Key.Span.StartsWith(System.Text.Encoding.UTF8.GetBytes(prefix)));
+    }
+
     private void BeforeNextProposal(Func<Task> happens) =>
         _leader.Consensus.BeforeProposal = () =>
         {

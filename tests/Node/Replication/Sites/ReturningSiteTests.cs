@@ -277,6 +277,30 @@ public sealed class ReturningSiteTests
         Assert.Equal(own.Id, OwnOf(us).Id);
     }
 
+    [Theory, Long]
+    [InlineData(false, "old")]
+    [InlineData(true, "new")]
+    public async Task Site_that_replaces_a_lost_one_skips_its_writes_on_request(bool skips, string first)
+    {
+        await using var eu = await StartAsync("eu");
+        await using (var lost = await StartAsync("us"))
+        {
+            await ShareAsync("""{"sites":["eu","us"]}""", eu, lost);
+            await lost.SetAsync("old", Ten);
+            await eu.SeesAsync("old", Ten);
+        }
+
+        await eu.WriteAsync("DELETE", "/v1/sites/us");
+        await using var us = await StartAsync("us", options => options with { SkipsReplacedEvents = skips });
+        await us.WriteAsync("PUT", "/v1/subscriptions/jobs", "{}");
+        await LinkAsync(eu, us);
+        await us.SeesAsync("old", Ten);
+        await us.SetAsync("new", Ten);
+
+        var taken = await us.SendAsync("POST", "/v1/subscriptions/jobs/take?wait=1m");
+        Assert.Equal(first, taken.Json.GetProperty("events")[0].GetProperty("key").GetString());
+    }
+
     [Fact]
     public async Task Restored_copy_talks_to_no_site_until_it_is_named()
     {

@@ -24,12 +24,14 @@ internal static class TestSites
     public static async Task<TestNode> StartAsync(string name, Func<NodeOptions, NodeOptions>? change = null)
     {
         var site = await TestNode.LeaderAsync(options => (change?.Invoke(options) ?? options) with { Site = name });
-        site.Consensus.EntryTime = () => Interlocked.Add(ref _time, 10);
+        site.Consensus.EntryTime = NextTime;
         // The request has the site name itself at once.
         await site.GetAsync("/v1/sites");
         await site.WhenRowsAsync("the site has its name", () => site.RowsOf(SystemTables.Sites).Count > 0);
         return site;
     }
+
+    public static long NextTime() => Interlocked.Add(ref _time, 10);
 
     /// <summary>Defines the table at the first site, links all, and waits until each has copied it from each.</summary>
     public static async Task ShareAsync(string definition, params TestNode[] sites)

@@ -16,7 +16,7 @@ internal static class FoldPlan
     /// The maximum number of rows that one transaction removes. Two more operations write the new row and check that
     /// the document still exists.
     /// </summary>
-    private const int MaximumRemoved = Transaction.MaximumOperations - 2;
+    public const int MaximumRemoved = Transaction.MaximumOperations - 2;
 
     /// <summary>
     /// The steps, in order. A row is removed only once the parts written so far cover it, so a fold may stop after any

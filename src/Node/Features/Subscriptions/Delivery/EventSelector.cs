@@ -5,6 +5,7 @@ using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -25,7 +26,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
     // The last event's table, so that consecutive events share one string.
     private string _lastTable = "";
-    private string? _localSite;
+    private OwnSite? _localSite;
 
     // A change is filtered under the definition that its table had then, so that every leader selects the same events.
     // Bind builds the filter for a revision, and reuses it while it can. For example, after a change at revision 50 of
@@ -80,7 +81,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         var site = change.ReadSite();
         // By default, changes that other sites made to a shared table are left out. The site is null for any other
         // table.
-        if (site is not null && !definition.IncludesOtherSites && site != (_localSite ??= OwnSite.Read(rows())?.Name))
+        if (site is not null && !definition.IncludesOtherSites && !IsOwn(change, site, rows))
         {
             return null;
         }
@@ -121,6 +122,32 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         return lane is null
             ? null
             : new EventMetadata(time, EventMetadata.Snapshot, table, row.Key.ToArray(), Site: null, lane.Value);
+    }
+
+    /// <summary>
+    /// Whether this cluster made a change of a shared row. A lost cluster of the same name has had its own events, so
+    /// its writes do not count when they are copied here.
+    /// </summary>
+    private bool IsOwn(IChangeIterator change, string site, Func<IRowReader> rows)
+    {
+        _localSite ??= OwnSite.Read(rows());
+        if (_localSite is null || site != _localSite.Name)
+        {
+            return false;
+        }
+
+        // The expiry of an old row is a new event.
+        if (_localSite.NamedTime is not { } named || change.Kind == ChangeOperation.Delete)
+        {
+            return true;
+        }
+
+        var recordKey = SharedRows.RecordKeyOf(Encoding.UTF8.GetString(change.Table), change.Key);
+        var view = rows();
+        return change.Revision < view.OldestRevision
+            || view.Get(SystemTables.Versions, recordKey, change.Revision) is not { } record
+            || SharedRecord.SenderOf(record.Value.Span) == 0
+            || SharedRows.LatestTimeIn(SharedRecord.Read(record.Value).Versions.Seen) >= named;
     }
 
     /// <summary>

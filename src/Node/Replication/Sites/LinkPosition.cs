@@ -1,0 +1,59 @@
+using System.Text.Json.Serialization;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// A position in a site's history, as links store and send it. <see cref="Timelines"/> judges it, as it does those of
+/// clients. The time decides only where timelines can't: a site below state version 7 has none, and a leader that goes
+/// back with its memory stays on the same one.
+/// </summary>
+/// <param name="Revision">A transaction's revision.</param>
+/// <param name="Time">Its time, in microseconds since 1970.</param>
+/// <param name="Timeline">The id of its timeline; null for none.</param>
+internal sealed record LinkPosition(long Revision, long Time, ulong? Timeline = null)
+{
+    /// <summary>The position without its time.</summary>
+    [JsonIgnore]
+    public TimelinePosition OnTimeline => new(Timeline ?? 0, Revision);
+
+    /// <summary>The position of a revision; null when the history does not have it.</summary>
+    public static LinkPosition? Of(IRowReader rows, long revision)
+    {
+        // Revision 0 is the empty store, and has no transaction.
+        if (revision < Math.Max(1, rows.OldestRevision) || revision > rows.Position.Revision)
+        {
+            return null;
+        }
+
+        // Only the time is needed, so the delete of a key range need not be expanded into its rows.
+        using var iterator = rows.Changes(new ChangePosition(revision));
+        iterator.ShowsRanges = true;
+        return iterator.NextTransaction() && iterator.Revision == revision ? Of(rows, iterator) : null;
+    }
+
+    /// <summary>The position of an iterator's transaction.</summary>
+    public static LinkPosition Of(IRowReader rows, IChangeIterator transaction) =>
+        new(
+            transaction.Revision,
+            transaction.Time,
+            rows.Timelines.At(transaction.Revision).Timeline is not 0 and var timeline ? timeline : null
+        );
+
+    /// <summary>
+    /// Whether a site has reported two transactions under one revision, and so was rolled back. A missing position
+    /// proves nothing.
+    /// </summary>
+    public static bool Differ(LinkPosition? one, LinkPosition? other) =>
+        one is not null
+        && one.Revision == other?.Revision
+        && (one.Time != other.Time || (one.Timeline ?? other.Timeline) != (other.Timeline ?? one.Timeline));
+
+    /// <summary>
+    /// Whether this site has given out the position, and no longer has it. Timelines show that even for a compacted
+    /// revision. The rows must be caught up.
+    /// </summary>
+    public bool IsLostIn(IRowReader rows) =>
+        rows.Timelines.Judge(OnTimeline) is PositionVerdict.Lost or PositionVerdict.Ahead
+        || Differ(this, Of(rows, Revision));
+}

@@ -1,0 +1,189 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>Whether a request comes from the site that it names.</summary>
+internal enum ClaimVerdict
+{
+    /// <summary>It does, or nothing shows otherwise.</summary>
+    Accepted,
+
+    /// <summary>The site is being asked.</summary>
+    Pending,
+
+    /// <summary>It comes from a cluster that runs on a copy of the site's disks.</summary>
+    Copy,
+}
+
+/// <summary>
+/// Tells a site from a cluster that has started on a copy of its disks, and so has its id and its tokens. The site is
+/// the cluster at the addresses that an operator has registered.
+/// </summary>
+/// <remarks>
+/// Each start begins a timeline, and a site's requests carry its newest position. If the link has not met that timeline
+/// yet, this node asks the registered addresses whether they have the position. While none responds, the claim counts,
+/// because a link that is cut in one direction must not stop the other.
+/// </remarks>
+/// <param name="local">This cluster.</param>
+/// <param name="client">Sends requests to other sites.</param>
+/// <param name="stop">Ends the inquiries.</param>
+internal sealed class SiteClaims(LocalSite local, SiteClient client, CancellationToken stop)
+{
+    private const int MaxInquiries = 64;
+
+    /// <summary>It is shorter than the time for which a write waits at its home.</summary>
+    private static readonly TimeSpan _maxPending = TimeSpan.FromSeconds(1.5);
+
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>A copy may take the site's place, and an unreachable site may return.</summary>
+    private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan _warningPeriod = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+    private readonly List<Inquiry> _inquiries = [];
+
+    /// <summary>A position as requests carry it.</summary>
+    public static string Text(TimelinePosition position) =>
+        string.Create(CultureInfo.InvariantCulture, $"{SiteIds.Text(position.Timeline)}.{position.Revision}");
+
+    /// <summary>Reads <see cref="Text"/>; null for any other text.</summary>
+    public static TimelinePosition? Read(string? text) =>
+        text?.Split('.') is [var id, var number]
+        && SiteIds.Read(id) is { } timeline
+        && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
+        && revision is > 0 and < long.MaxValue
+            ? new TimelinePosition(timeline, revision)
+            : null;
+
+    /// <summary>Explains the verdict <see cref="ClaimVerdict.Copy"/> at either end.</summary>
+    public static string Explain(SiteRow site) =>
+        $"two clusters claim to be the site {site.Name}. The one at {site.Urls[0].GetLeftPart(UriPartial.Authority)} "
+        + "is accepted, and the other, which runs on a copy of its disks, is rejected. If that one replaces the site, "
+        + "give its addresses to the other sites with 'raftctl site add'";
+
+    /// <summary>Judges a request of a site by the position that it carries. It never waits.</summary>
+    public ClaimVerdict Judge(SiteRow site, TimelinePosition claim)
+    {
+        if (claim.Timeline == 0 || claim.Timeline == site.Mark?.Timeline)
+        {
+            return ClaimVerdict.Accepted;
+        }
+
+        lock (_lock)
+        {
+            var now = local.Time.GetTimestamp();
+            var inquiry = FindOrAdd(site, claim.Timeline, now);
+            inquiry.ClaimedAt = now;
+            var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= _repeatAfter;
+            if (isDue && inquiry.IsSite != true)
+            {
+                inquiry.AskedAt = now;
+                BackgroundTasks.StartJob("inquiry of a site", () => Task.Run(() => AskAsync(site, claim, inquiry)));
+            }
+
+            if (inquiry.IsSite == false)
+            {
+                return ClaimVerdict.Copy;
+            }
+
+            return inquiry.HasEnded || local.Time.GetElapsedTime(inquiry.FirstAt) >= _maxPending
+                ? ClaimVerdict.Accepted
+                : ClaimVerdict.Pending;
+        }
+    }
+
+    /// <summary>Whether this node has lately rejected a copy of a site.</summary>
+    public bool HasRejectedCopyOf(SiteRow site)
+    {
+        lock (_lock)
+        {
+            return _inquiries.Exists(inquiry =>
+                inquiry.IsSite == false
+                && inquiry.IsAbout(site)
+                && local.Time.GetElapsedTime(inquiry.ClaimedAt) < _warningPeriod
+            );
+        }
+    }
+
+    private Inquiry FindOrAdd(SiteRow site, ulong timeline, long now)
+    {
+        if (_inquiries.Find(inquiry => inquiry.Timeline == timeline && inquiry.IsAbout(site)) is { } known)
+        {
+            return known;
+        }
+
+        if (_inquiries.Count == MaxInquiries)
+        {
+            _ = _inquiries.Remove(_inquiries.MinBy(static inquiry => inquiry.ClaimedAt)!);
+        }
+
+        _inquiries.Add(new Inquiry(site.Name, site.Urls, timeline, now));
+        return _inquiries[^1];
+    }
+
+    private async Task AskAsync(SiteRow site, TimelinePosition claim, Inquiry inquiry)
+    {
+        bool? isSite = null;
+        foreach (var url in client.AddressesOf(site).ToList())
+        {
+            isSite ??= await HasPositionAsync(site.Name, url, claim);
+        }
+
+        lock (_lock)
+        {
+            // A copy stays one while the site is down.
+            inquiry.IsSite = isSite ?? inquiry.IsSite;
+            inquiry.HasEnded = true;
+        }
+    }
+
+    /// <summary>Whether the site at an address has a position; null if it does not say.</summary>
+    private async Task<bool?> HasPositionAsync(string name, Uri url, TimelinePosition claim)
+    {
+        try
+        {
+            OwnSite self;
+            using (var rows = local.Store.Read())
+            {
+                self = OwnSite.Read(rows)!;
+            }
+
+            // Without a wait, the node confirms that it is caught up. The head names the transaction before the page.
+            var query = string.Create(CultureInfo.InvariantCulture, $"from={claim.Revision + 1}&wait=0s");
+            using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
+            var head = (await client.GetPageAsync(self, name, url, query, default, _timeout, body, stop)).Head;
+            var isCompacted = head.Before is null && head.Revision >= claim.Revision;
+            return head.Site.Name != name || isCompacted ? null : head.Before?.OnTimeline == claim;
+        }
+        catch (Exception)
+        {
+            // The link to that site reports why it does not respond.
+            client.MarkFailed(url);
+            return null;
+        }
+    }
+
+    /// <summary>What the addresses of a site have said about one timeline. Its times are monotonic.</summary>
+    private sealed class Inquiry(string name, ImmutableArray<Uri> urls, ulong timeline, long firstAt)
+    {
+        public ulong Timeline => timeline;
+
+        public long FirstAt => firstAt;
+
+        public long ClaimedAt { get; set; }
+
+        public long? AskedAt { get; set; }
+
+        public bool HasEnded { get; set; }
+
+        /// <summary>Null until an address has responded.</summary>
+        public bool? IsSite { get; set; }
+
+        public bool IsAbout(SiteRow site) => site.Name == name && site.Urls.SequenceEqual(urls);
+    }
+}
