@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using DotNext.Net.Cluster.Consensus.Raft;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Writes;
@@ -34,6 +36,37 @@ public sealed class ReplicationTests
         replies.SetResult();
         var indexes = (await writes).Select(write => Assert.IsType<Proposal.Done>(write).Index - before);
         Assert.Equal([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], indexes);
+    }
+
+    [Fact]
+    public async Task Far_successor_gets_more_than_an_election_timeout_to_take_over()
+    {
+        var (time, timeout) = (new FakeTimeProvider(), TimeSpan.FromMinutes(1));
+        await using var cluster = await LeadAsync(roundTrip: timeout / 4);
+        var options = new ConsensusOptions
+        {
+            Self = cluster.Core.KnownLeader.Leader!,
+            Members = [],
+            ClusterId = 1,
+            ElectionTimeout = timeout,
+        };
+        var handOver = new HandOver(
+            cluster.Raft,
+            cluster.Log,
+            cluster.Core.Peers,
+            cluster.Proposer,
+            cluster.Core.KnownLeader.Watch,
+            () => cluster.LeaderTerm,
+            options,
+            time
+        );
+        var transfer = handOver.ToAsync("n2", Cancellation);
+        Assert.Single(cluster.Peers["n2"].Orders);
+
+        time.Advance(timeout * 2);
+        await cluster.HearOfLeaderAsync(cluster.LeaderTerm + 1);
+
+        Assert.Equal("n2", Assert.IsType<LeadershipResult.Done>(await transfer).Leader!.Id);
     }
 
     [Theory]

@@ -32,6 +32,9 @@ internal sealed class HandOver(
     TimeProvider time
 )
 {
+    /// <summary>The longest step: the order, the vote, a new connection, the first entry, and a read index.</summary>
+    private const int RoundTripsPerStep = 6;
+
     private readonly AsyncLock _transferLock = new();
 
     // For each successor, the object that waits for its log to catch up. An entry goes away with its member.
@@ -121,7 +124,7 @@ internal sealed class HandOver(
                 successor,
                 term,
                 log.LastIndex,
-                options.ElectionTimeout * 2,
+                options.ElectionTimeout + StepLimit(successor),
                 cancellation
             )
             .ConfigureAwait(false);
@@ -147,7 +150,8 @@ internal sealed class HandOver(
     private async ValueTask<LeadershipResult> CompleteTransferAsync(PeerMember successor, long term)
     {
         var id = successor.Member.Id;
-        using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
+        var timeout = StepLimit(successor);
+        using var limit = new CancellationTokenSource(timeout, time);
         try
         {
             await proposer.DrainAsync().WaitAsync(limit.Token).ConfigureAwait(false);
@@ -157,7 +161,7 @@ internal sealed class HandOver(
             return new LeadershipResult.Rejected("writes that are under way are not committed in time");
         }
 
-        var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token)
+        var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, timeout, limit.Token)
             .ConfigureAwait(false);
         if (!hasWholeLog)
         {
@@ -179,17 +183,17 @@ internal sealed class HandOver(
             // decides.
         }
 
-        return await OutcomeAsync(successor.Member, successor.Link!).ConfigureAwait(false);
+        return await OutcomeAsync(successor.Member, successor.Link!, timeout).ConfigureAwait(false);
     }
 
     // Waits for the election that the successor has started, and reports who won it.
-    private async ValueTask<LeadershipResult> OutcomeAsync(Member successor, IPeerLink link)
+    private async ValueTask<LeadershipResult> OutcomeAsync(Member successor, IPeerLink link, TimeSpan timeout)
     {
-        using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
+        using var limit = new CancellationTokenSource(timeout, time);
         var self = peers.First(peer => !peer.IsRemote).Member;
         try
         {
-            await leaders.WaitForChangeAsync(self, options.ElectionTimeout, limit.Token).ConfigureAwait(false);
+            await leaders.WaitForChangeAsync(self, timeout, limit.Token).ConfigureAwait(false);
             var leader = await leaders.WaitAsync(limit.Token).ConfigureAwait(false);
             if (leader != successor)
             {
@@ -237,6 +241,14 @@ internal sealed class HandOver(
             .GetValue(successor, peer => new VoterMatches([peer], leaderTerm))
             .WaitAsync(term, index, limit.Token)
             .ConfigureAwait(false);
+    }
+
+    // On a full link even the quickest call has queued, and writes must not pause for a multiple of that.
+    private TimeSpan StepLimit(PeerMember successor)
+    {
+        var roundTrip = successor.Link!.RoundTripOf(PeerChannel.Entries).Ticks;
+        var timeout = options.ElectionTimeout;
+        return timeout + TimeSpan.FromTicks(Math.Min(roundTrip, timeout.Ticks / 2) * RoundTripsPerStep);
     }
 
     private string TooFarBehind(PeerMember successor, long term) =>

@@ -101,6 +101,8 @@ internal sealed class ScriptedCluster : IAsyncDisposable
 
     public HandOver HandOver => _core.HandOver;
 
+    public IRaftLog Log => _log;
+
     public Proposer Proposer => _core.Proposer;
 
     /// <summary>The scripted nodes by their ids: n2, n3, ….</summary>
