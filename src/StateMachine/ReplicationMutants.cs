@@ -19,8 +19,20 @@ public static class ReplicationMutants
     /// <summary>A request that got no response keeps its place in the window.</summary>
     public const string ForgetLostAppend = "forget-lost-append";
 
-    /// <summary>All of them.</summary>
-    public static readonly IReadOnlyList<string> All =
+    /// <summary>A leader hands over to a voter of the same priority.</summary>
+    public const string HandOverToEqual = "hand-over-to-equal";
+
+    /// <summary>A leader hands over to a voter whose disk is low.</summary>
+    public const string HandOverToLowDisk = "hand-over-to-low-disk";
+
+    /// <summary>A leader whose disk is low keeps the lead.</summary>
+    public const string LeadWithLowDisk = "lead-with-low-disk";
+
+    /// <summary>Those in the choice of a successor.</summary>
+    public static readonly IReadOnlyList<string> OfPriorities = [HandOverToEqual, HandOverToLowDisk, LeadWithLowDisk];
+
+    /// <summary>Those in the appends.</summary>
+    public static readonly IReadOnlyList<string> OfAppends =
     [
         ConfirmByStaleReply,
         CommitByStaleReply,

@@ -48,12 +48,22 @@ internal sealed class HandOverRules(TimeSpan firstWait)
 
         // Without a majority that has space, every leader rejects writes.
         var isBlocked = leader.IsDiskLow && others.Count(IsFit) > (others.Count + 1) / 2;
+#if CHAOS
+        isBlocked &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
+#endif
         var wait = isBlocked || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
         VoterView? best = null;
         foreach (var voter in others)
         {
             var isWanted = isBlocked || voter.Priority > leader.Priority;
-            if (!IsFit(voter))
+            var isFit = IsFit(voter);
+#if CHAOS
+            isWanted |=
+                voter.Priority == leader.Priority
+                && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToEqual);
+            isFit |= voter.IsHealthy && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToLowDisk);
+#endif
+            if (!isFit)
             {
                 if (_fitSince.Remove(voter.Id) && isWanted)
                 {

@@ -3,12 +3,19 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
 
-/// <summary>Both simulations catch each of these mutants. It runs alone: a mutant changes all nodes.</summary>
+/// <summary>The simulations catch each of these mutants. It runs alone: a mutant changes all nodes.</summary>
 [CollectionDefinition(nameof(ReplicationMutantTests), DisableParallelization = true)]
 [Collection(nameof(ReplicationMutantTests))]
 public sealed class ReplicationMutantTests
 {
-    public static TheoryData<string> Mutants => [.. ReplicationMutants.All];
+    public static TheoryData<string> Mutants => [.. ReplicationMutants.OfAppends];
+
+    public static TheoryData<string> PriorityMutants => [.. ReplicationMutants.OfPriorities];
+
+    [Theory]
+    [MemberData(nameof(PriorityMutants))]
+    public Task Model_has_the_wrong_leader_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, ModelCluster.RunWithPrioritiesAsync);
 
     [Theory]
     [MemberData(nameof(Mutants))]
