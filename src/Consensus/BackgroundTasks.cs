@@ -141,9 +141,34 @@ internal static class BackgroundTasks
         }
     }
 
+    /// <summary>The same for frequent work, whose state is pooled.</summary>
+    public static void Forget(string name, OnFailure onFailure, ValueTask work)
+    {
+        if (TaskFailures.Current.Starting is null)
+        {
+            _ = WatchPooledAsync(name, onFailure, work);
+        }
+        else
+        {
+            Forget(name, onFailure, work.AsTask());
+        }
+    }
+
     /// <summary>Reports an exception that background work has caught by itself.</summary>
     public static void Report(string name, OnFailure onFailure, Exception failure) =>
         TaskFailures.Current.Report(name, onFailure, failure);
+
+    private static async Task WatchPooledAsync(string name, OnFailure onFailure, ValueTask work)
+    {
+        try
+        {
+            await work.ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            Forget(name, onFailure, Task.FromException(failure));
+        }
+    }
 
     /// <summary>Injects a test's exception at the end of the work, because the work has already started.</summary>
     private static async Task InjectAsync(Action<string> starting, string name, Task task)

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
@@ -79,6 +81,7 @@ internal sealed class ProgressGate(long reached)
             : WaitSlowlyAsync(target, cancellation);
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask WaitSlowlyAsync(long target, CancellationToken cancellation)
     {
         var waiter = new Waiter();

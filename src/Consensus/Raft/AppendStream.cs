@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using DotNext.Net.Cluster;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
@@ -177,7 +178,8 @@ internal sealed class AppendStream
         }
     }
 
-    private async Task ExchangeAsync(Append append, AppendRequest request)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ExchangeAsync(Append append, AppendRequest request)
     {
         AppendReply reply;
         try

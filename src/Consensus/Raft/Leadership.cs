@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
 
@@ -217,7 +218,8 @@ internal sealed class Leadership(
         } while (Learners.Any());
     }
 
-    private async Task CommitAsync(long index)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask CommitAsync(long index)
     {
         try
         {

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
 
@@ -28,6 +29,7 @@ internal sealed class Replicator(
     /// <summary>Appends an entry, and waits until the entry at its index is applied.</summary>
     /// <exception cref="NotLeaderException">This node does not lead, and has appended nothing.</exception>
     /// <exception cref="OperationCanceledException">It has stepped down after it had appended the entry.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public async ValueTask ReplicateAsync(ProposedEntry entry)
     {
         var leadership = Current ?? throw new NotLeaderException();

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
@@ -334,7 +335,8 @@ internal sealed partial class Proposer(
     /// Appends a batch as one entry, and replicates it. Its callers get their results from
     /// <see cref="OnEntryApplied"/>.
     /// </summary>
-    private async Task ReplicateAsync(Batch batch)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ReplicateAsync(Batch batch)
     {
         var transactions = new ReadOnlyMemory<byte>[batch.Proposals.Length];
         for (var at = 0; at < transactions.Length; at++)

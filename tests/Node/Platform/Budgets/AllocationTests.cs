@@ -26,7 +26,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
     private readonly CancellationToken _cancellation = TestContext.Current.CancellationToken;
 
     [Theory, Long]
-    [InlineData(nameof(Work.Put), 5_500)]
+    [InlineData(nameof(Work.Put), 4_700)]
     [InlineData(nameof(Work.GetLinearizable), 2_850)]
     [InlineData(nameof(Work.GetLocal), 1_450)]
     [InlineData(nameof(Work.GetSession), 1_600)]
