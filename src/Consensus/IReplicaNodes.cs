@@ -45,6 +45,12 @@ internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> N
 /// <summary>The link to another node's replica.</summary>
 internal interface IReplicaLink
 {
+    /// <summary>
+    /// The round trip to give to <see cref="Pacing"/>. It is zero for a node that would serve the requests one after
+    /// the other, so that it gets one at a time.
+    /// </summary>
+    TimeSpan PacingOf(PeerChannel channel) => TimeSpan.Zero;
+
     /// <summary>Sends a request to the other node's replica of the tables without a leader.</summary>
     /// <param name="channel">The connection to use.</param>
     /// <param name="frame">The complete frame.</param>

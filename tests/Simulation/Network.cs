@@ -88,6 +88,8 @@ internal sealed class Network(World world)
 
     private sealed class CopyLink(Network network, NodeProcess from, SimulatedNode to) : IReplicaLink
     {
+        public TimeSpan PacingOf(PeerChannel channel) => TimeSpan.FromMilliseconds(network._usualMaxMs);
+
         public async ValueTask<TReply> CallReplicaAsync<TReply>(
             PeerChannel channel,
             ReadOnlyMemory<byte> frame,

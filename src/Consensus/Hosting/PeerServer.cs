@@ -117,10 +117,11 @@ internal sealed partial class PeerServer(
                     identity.AdoptLineage?.Invoke(hello.Lineage);
                 }
 
-                // Read indexes and proposals wait for a majority, so they are served together. Any other request may
-                // depend on the one before it.
+                // Read indexes and proposals wait for a majority, and replicas' writes for the disk, so they are served
+                // together. Any other request may depend on the one before it.
                 var response = RespondAsync(hello.From, hello.Channel, frame, connection.ConnectionClosed);
-                var overlaps = hello.Channel is PeerChannel.Questions or PeerChannel.Proposals;
+                var overlaps =
+                    hello.Channel is PeerChannel.Questions or PeerChannel.Proposals or PeerChannel.CopyWrites;
                 await served
                     .RespondAsync(overlaps ? response : new(await response.ConfigureAwait(false)))
                     .ConfigureAwait(false);

@@ -29,15 +29,13 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     bool SupportsStreaming => false;
 
     /// <summary>
-    /// The duration of the quickest recent call with entries, questions or proposals; zero before the first.
+    /// The duration of the quickest recent call with entries, questions, proposals or replicas' requests; zero before
+    /// the first.
     /// </summary>
     TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
 
-    /// <summary>
-    /// The round trip to give to <see cref="Pacing"/>. It is zero for a node that would serve the requests one after
-    /// the other, so that it gets one at a time.
-    /// </summary>
-    TimeSpan PacingOf(PeerChannel channel) => SupportsStreaming ? RoundTripOf(channel) : TimeSpan.Zero;
+    /// <inheritdoc/>
+    TimeSpan IReplicaLink.PacingOf(PeerChannel channel) => SupportsStreaming ? RoundTripOf(channel) : TimeSpan.Zero;
 
     /// <summary>Sends a heartbeat that does not queue behind the entries in flight.</summary>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>

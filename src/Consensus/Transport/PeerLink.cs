@@ -96,7 +96,7 @@ internal sealed class PeerLink : IPeerLink
             PeerChannel.Entries => _entries.RoundTrip,
             PeerChannel.Questions => _queries.RoundTrip,
             PeerChannel.Proposals => _proposals.RoundTrip,
-            _ => throw new ArgumentOutOfRangeException(nameof(channel)),
+            _ => ReplicaConnection(channel).RoundTrip,
         };
 
     public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
@@ -223,9 +223,7 @@ internal sealed class PeerLink : IPeerLink
         Func<ReadOnlyMemory<byte>, TReply> read,
         TimeSpan limit,
         CancellationToken token
-    ) =>
-        _replicaConnections[Array.IndexOf(_replicaChannels, channel)]
-            .CallAsync(frame, FrameKind.CopiesReply, read, limit, token);
+    ) => ReplicaConnection(channel).CallAsync(frame, FrameKind.CopiesReply, read, limit, token);
 
     public void Dispose()
     {
@@ -238,6 +236,9 @@ internal sealed class PeerLink : IPeerLink
         _orders.Dispose();
         _proposals.Dispose();
     }
+
+    private PeerConnection ReplicaConnection(PeerChannel channel) =>
+        _replicaConnections[Array.IndexOf(_replicaChannels, channel)];
 
     private void OnWelcome(Frame.WelcomeBody welcome)
     {

@@ -321,7 +321,7 @@ public sealed partial record NodeOptions
     public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
 
     [SizeOption("compare-rate", "64KiB", "1GiB", "the maximum bytes per second that these comparisons read")]
-    public long CompareRate { get; init; } = 16 << 20;
+    public long CompareRate { get; init; } = 32 << 20;
 
     [NameOption(
         "zone",

@@ -42,7 +42,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>How many bytes per second all background comparisons may read together.</summary>
-    public long CompareRate { get; init; } = 16 << 20;
+    public long CompareRate { get; init; } = 32 << 20;
 
     /// <summary>How far clocks may differ.</summary>
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);

@@ -20,6 +20,7 @@ internal sealed class ReplicaPeers(
 )
 {
     private readonly ConcurrentDictionary<(string, PeerChannel), ReplicaQueue> _queues = new();
+    private readonly ConcurrentDictionary<string, PageWindow> _windows = new(StringComparer.Ordinal);
 
     /// <summary>The queue to a node, which is created on first use.</summary>
     public ReplicaQueue QueueTo(string node, PeerChannel channel) =>
@@ -29,6 +30,10 @@ internal sealed class ReplicaPeers(
                 (node, channel),
                 new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory)
             );
+
+    /// <summary>The window that all comparisons with a node share.</summary>
+    public PageWindow WindowTo(string node) =>
+        _windows.GetOrAdd(node, _ => new PageWindow(() => QueueTo(node, PeerChannel.CopyComparisons).RoundTrip, time));
 
     /// <summary>Sends a request to another replica.</summary>
     /// <param name="node">The other node.</param>
@@ -63,22 +68,20 @@ internal sealed class ReplicaPeers(
     /// If false, each returned record is cut to one byte, as in <see cref="RequestAsync"/>. A page of short local rows
     /// could otherwise fetch any amount of long records.
     /// </param>
-    /// <param name="isUrgent">If false, the requests wait a moment for others to share their frame.</param>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<ReplicaResponse[]?> RequestAllAsync(
         string node,
         IEnumerable<ReplicaRequest> requests,
         CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
-        bool keepsRecords = true,
-        bool isUrgent = true
+        bool keepsRecords = true
     )
     {
         // Only the last request starts the frame. Otherwise the first would travel alone, and cost a round trip.
         var all = requests.ToList();
         var responses = await Task.WhenAll(
                 all.Select(
-                    (request, at) => RequestAsync(node, request, channel, keepsRecords, isUrgent && at == all.Count - 1)
+                    (request, at) => RequestAsync(node, request, channel, keepsRecords, isUrgent: at == all.Count - 1)
                 )
             )
             .WaitAsync(stop)

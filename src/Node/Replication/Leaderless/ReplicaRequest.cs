@@ -76,6 +76,9 @@ internal enum ReplicaRequestKind : byte
     /// Rejects the earlier attempts of a retried write from now on, and returns what it knows of them.
     /// </summary>
     AnnounceRetry = 19,
+
+    /// <summary>Returns where its first pages of a key range end. It needs protocol 9.</summary>
+    Split = 20,
 }
 
 /// <summary>A request from one replica of a table without a leader to another.</summary>

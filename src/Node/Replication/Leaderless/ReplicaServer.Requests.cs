@@ -72,6 +72,8 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareDescending:
                 // Compare the sender's hash of a key range with the rows here.
                 return ReplicaPage.RespondToCompare(replica, request);
+            case ReplicaRequestKind.Split:
+                return ReplicaPage.RespondToSplit(replica, request);
             case ReplicaRequestKind.Count:
                 var counts = ReplicaStatistics.CountPage(replica, remainingKeys, services.Clock.Now);
                 return ReplicaResponse.WithRecord(counts);

@@ -165,6 +165,9 @@ internal sealed class TestHolder : IAsyncDisposable
     /// <summary>Sees each frame for it first, and may delay or lose it.</summary>
     public Func<PeerChannel, byte[], Task>? Arriving { get; set; }
 
+    /// <summary>The round trip that the others' links to it report.</summary>
+    public TimeSpan RoundTrip { get; set; }
+
     /// <summary>Whether a leader confirms that it has applied all that is committed.</summary>
     public bool IsCaughtUp { get; set; }
 
@@ -429,6 +432,8 @@ internal sealed class TestHolder : IAsyncDisposable
         }
 
         public void End() => _hasEnded = true;
+
+        public TimeSpan PacingOf(PeerChannel channel) => holder.RoundTrip;
 
         public IReplicaLink? LinkTo(string id)
         {

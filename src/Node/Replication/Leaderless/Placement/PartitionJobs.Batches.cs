@@ -115,7 +115,10 @@ internal sealed partial class PartitionJobs
         }
 
         var remaining = moves.ConvertAll(move => (move.Fill.Partition, move.ReplicaSet.Version));
-        for (var pages = 0; pages < MaxPagesPerSource && remaining.Count > 0; pages++)
+
+        // These pages follow each other, so on a long link a second one is slower than separate jobs.
+        var maxPages = services.Peers.WindowTo(source.Node).IsLinkLong ? 1 : MaxPagesPerSource;
+        for (var pages = 0; pages < maxPages && remaining.Count > 0; pages++)
         {
             var comparison = new ReplicaComparison(services, source.Node, services.MoveRateLimit) { Disk = source.Id };
             var (count, _) = await comparison.RunSmallAsync(remaining, stop).ConfigureAwait(false);

@@ -26,6 +26,12 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _permits = new(MaxConcurrentJobs);
+
+    /// <summary>
+    /// A job with a distant owner mostly waits, and the <see cref="PageWindow"/> limits its memory. Some moves are held
+    /// back, so that the link has work while the leader commits the finished ones and starts the next.
+    /// </summary>
+    private readonly SemaphoreSlim _distantPermits = new(MoveLimits.Maximum * 5 / 8);
     private readonly Lock _gate = new();
 
     /// <summary>The latest job of each kind for each partition.</summary>
@@ -108,6 +114,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
         await running;
         _permits.Dispose();
+        _distantPermits.Dispose();
         _stopping.Dispose();
     }
 
@@ -174,7 +181,9 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
                 }
             }
 
-            await _permits.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            var isDistant = services.ReplicasOf(partition).Nodes.Any(node => services.Peers.WindowTo(node).IsLinkLong);
+            var permits = isDistant ? _distantPermits : _permits;
+            await permits.WaitAsync(_stopping.Token).ConfigureAwait(false);
             try
             {
                 return kind == ReplicaRequestKind.Fill
@@ -183,7 +192,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
             }
             finally
             {
-                _permits.Release();
+                permits.Release();
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

@@ -7,9 +7,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Sends a frame (a batch of requests) to the other replica, and handles its responses, its delay or its failure. One
-/// frame is in flight at a time (<c>_inFlight</c>), while later requests queue in <c>_waiting</c>. Each request has a
-/// waiter, which receives its response. The other node counts as down for a few seconds after a failed attempt.
+/// Sends a frame (a batch of requests) to the other replica, and handles its responses, its delay or its failure. Each
+/// request has a waiter, which receives its response. A frame may be repeated after later ones, so no request relies on
+/// their order. The other node counts as down for a few seconds after a failed attempt.
 /// </content>
 internal sealed partial class ReplicaQueue
 {
@@ -20,13 +20,22 @@ internal sealed partial class ReplicaQueue
     /// <summary>Comparisons get more time, because their responses may be long, and no client waits for them.</summary>
     private const int ComparisonTimeoutFactor = 3;
 
-    /// <summary>Starts sending a frame in the background; does nothing for null.</summary>
+    /// <summary>Starts sending a frame in the background, and those that may follow it; none for null.</summary>
     private void Send(List<Pending>? batch)
     {
-        if (batch is not null)
+        while (batch is not null)
         {
             // Network failures don't throw. Any exception is a bug that would block this queue, so it ends the node.
             BackgroundTasks.Forget("replica requests", OnFailure.EndNode, SendAsync(batch));
+            if (!_isDue)
+            {
+                return;
+            }
+
+            lock (_gate)
+            {
+                batch = DequeueFrame();
+            }
         }
     }
 
@@ -132,16 +141,17 @@ internal sealed partial class ReplicaQueue
     }
 
     /// <summary>
-    /// Ends the frame in flight, and returns the next one if it is due. Requests that must fail with this frame are
+    /// Ends a frame, and returns the next one if it is due. Requests that must fail with this frame are
     /// added to <paramref name="batch"/>.
     /// </summary>
     private List<Pending>? Finish(List<Pending> batch, ReplicaResponse[]? responses)
     {
         lock (_gate)
         {
-            Invariant.Holds(ReferenceEquals(_inFlight, batch), "one frame is under way to a replica on a channel");
-            _inFlight = null;
-            _isLate = false;
+            var wasInFlight = _inFlight.Remove(batch);
+            Invariant.Holds(wasInFlight, "a frame to a replica ends once");
+            _bytesInFlight -= batch.Sum(static pending => (long)pending.Request.Length);
+            _isLate &= _inFlight.Count > 0;
             if (responses is null)
             {
                 MoveExcessTo(batch);
@@ -183,15 +193,15 @@ internal sealed partial class ReplicaQueue
         }
     }
 
-    /// <summary>Tells all waiters that the frame in flight is late, so that they can turn to other replicas.</summary>
+    /// <summary>Tells all waiters that a frame is late, so that they can turn to other replicas.</summary>
     private void ReportDelay()
     {
         Pending[] delayed;
         lock (_gate)
         {
             // The timer that calls this is never cancelled, so the frame may have ended meanwhile.
-            _isLate = _inFlight is not null;
-            delayed = _inFlight is null ? [] : [.. _inFlight, .. _waiting];
+            _isLate = _inFlight.Count > 0;
+            delayed = _isLate ? [.. _inFlight.SelectMany(static frame => frame), .. _waiting] : [];
         }
 
         var isDown = IsDown;

@@ -6,9 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Batches the requests to one other replica on one channel (a connection for one kind of traffic). A frame is one
-/// message with a batch of requests. Only one is in flight at a time, and the requests that arrive meanwhile share the
-/// next. This file has the queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the frames, and
-/// notices when the other node is late or down.
+/// message with a batch of requests. The requests that arrive while one is in flight share the next, which
+/// <see cref="Pacing"/> lets overlap with it on a long link. This file has the queue, and decides when a frame is due.
+/// <c>ReplicaQueue.Sending.cs</c> sends the frames, and notices when the other node is late or down.
 /// </summary>
 internal sealed partial class ReplicaQueue
 {
@@ -43,15 +43,16 @@ internal sealed partial class ReplicaQueue
     private readonly string _node;
     private readonly PeerChannel _channel;
 
-    // Only the sending uses these four.
     private readonly IReplicaNodes _nodes;
+
+    // Only the sending uses these three.
     private readonly FolderGuard _guard;
     private readonly TableRouter _tables;
     private readonly LayoutCache _layouts;
 
     private readonly TimeProvider _time;
 
-    /// <summary>Makes the delayed requests due, after <see cref="_linger"/> or <see cref="_backoff"/>.</summary>
+    /// <summary>Sends delayed requests, after <see cref="_linger"/>, <see cref="_backoff"/> or a gap.</summary>
     private readonly ITimer _sendTimer;
 
     /// <summary>Notifies the waiters if a frame is still in flight after <see cref="_lateAfter"/>.</summary>
@@ -65,15 +66,17 @@ internal sealed partial class ReplicaQueue
     /// </summary>
     private readonly Reservation _memory;
 
-    /// <summary>The requests of the frame that awaits its response; null for none.</summary>
-    private List<Pending>? _inFlight;
+    /// <summary>The frames that await their response.</summary>
+    private readonly List<List<Pending>> _inFlight = [];
+    private long _bytesInFlight;
+    private long _sentAt;
     private long _waitingBytes;
 
-    /// <summary>Whether the waiting requests should be sent as soon as no frame is in flight.</summary>
-    private bool _isDue;
+    /// <summary>Whether the waiting requests should be sent as soon as the frames in flight allow.</summary>
+    private volatile bool _isDue;
     private bool _isSendTimerSet;
 
-    /// <summary>Whether the frame in flight is late.</summary>
+    /// <summary>Whether a frame was late, and there have been frames in flight ever since.</summary>
     private volatile bool _isLate;
 
     /// <summary>The timestamp at which the last attempt failed; 0 if it succeeded.</summary>
@@ -110,6 +113,9 @@ internal sealed partial class ReplicaQueue
 
     /// <summary>Whether a response is likely to come soon.</summary>
     public bool IsHealthy => !_isLate && !IsDown;
+
+    /// <inheritdoc cref="IReplicaLink.PacingOf"/>
+    public TimeSpan RoundTrip => _nodes.LinkTo(_node)?.PacingOf(_channel) ?? TimeSpan.Zero;
 
     /// <summary>Queues a request.</summary>
     /// <param name="request">The request.</param>
@@ -190,25 +196,51 @@ internal sealed partial class ReplicaQueue
     /// </summary>
     private List<Pending>? DequeueFrame()
     {
-        var hasDelayedRequests = _waiting.Count > 0 && !_isDue;
-        if (hasDelayedRequests && !_isSendTimerSet)
-        {
-            _isSendTimerSet = true;
-            _sendTimer.Change(IsDown ? _backoff : _linger, Timeout.InfiniteTimeSpan);
-        }
-
-        if (_inFlight is not null || _waiting.Count == 0 || !_isDue)
+        if (_waiting.Count == 0)
         {
             return null;
         }
 
-        var batch = DequeueWhatFits();
+        var delay = _isDue ? DelayBehindFrames() : (IsDown ? _backoff : _linger);
+        if (delay is { Ticks: > 0 } time && !_isSendTimerSet)
+        {
+            // Timers count whole milliseconds.
+            _isSendTimerSet = true;
+            _sendTimer.Change(
+                TimeSpan.FromMilliseconds(Math.Ceiling(time.TotalMilliseconds)),
+                Timeout.InfiniteTimeSpan
+            );
+        }
 
-        // The requests that did not fit are sent as soon as this frame has ended.
+        if (delay != TimeSpan.Zero)
+        {
+            return null;
+        }
+
+        // Later frames must not postpone the timer, or a steady stream of them would never be late.
+        if (_inFlight.Count == 0)
+        {
+            _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);
+        }
+
+        var batch = DequeueWhatFits();
         _isDue = _waiting.Count > 0;
-        _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);
-        _inFlight = batch;
+        _sentAt = _time.GetTimestamp();
+        _inFlight.Add(batch);
         return batch;
+    }
+
+    /// <summary>How long a frame that is due must wait; null for until one ends. Called under the lock.</summary>
+    private TimeSpan? DelayBehindFrames()
+    {
+        if (_inFlight.Count == 0)
+        {
+            return TimeSpan.Zero;
+        }
+
+        return IsDown || _bytesInFlight >= MaxFrameBytes
+            ? null
+            : Pacing.Delay(RoundTrip, _inFlight.Count, _time.GetElapsedTime(_sentAt));
     }
 
     /// <summary>Dequeues as many requests as fit into a frame, and at least one. Called under the lock.</summary>
@@ -228,6 +260,7 @@ internal sealed partial class ReplicaQueue
         }
 
         ChangeWaitingBytes(-bytes);
+        _bytesInFlight += bytes;
         return batch;
     }
 

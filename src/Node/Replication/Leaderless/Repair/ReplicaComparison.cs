@@ -18,6 +18,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
 internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
+    private readonly PageWindow _window = services.Peers.WindowTo(node);
+
+    // Guards the changes of _total by pages that overlap.
+    private readonly Lock _gate = new();
+
     /// <summary>The result so far. It is unfinished, so returning it early reports a comparison that stopped.</summary>
     private ComparisonResult _total = new(Rows: 0, Fetched: 0, Sent: 0, IsFinished: false, Completeness.Complete);
 
@@ -39,8 +44,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public long? SetVersion { get; init; }
 
     /// <summary>
-    /// Compares a partition page by page, and gives each replica the rows that it lacks. The result is unfinished if it
-    /// has to stop early.
+    /// Compares a partition page by page, and gives each replica the rows that it lacks. On a long link the pages
+    /// overlap. The result is unfinished if it has to stop early.
     /// </summary>
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
@@ -50,36 +55,34 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return _total;
         }
 
-        for (var next = BeginPage(replica, StorageKeyRange.Of(partition), isUrgent: true, stop); next is not null; )
+        // The ranges and the pages in flight together are what remains of the partition.
+        var ranges = new Queue<StorageKeyRange>([StorageKeyRange.Of(partition)]);
+        var pages = new Queue<Task<ComparedPage?>>();
+        try
         {
-            var (remaining, page, generation, comparing) = next;
-            if (await comparing.ConfigureAwait(false) is not [var response] || MustStop(partition, SetVersion))
+            while (ranges.Count + pages.Count > 0)
             {
-                return _total;
+                if (ranges.Count == 0 || (pages.TryPeek(out var oldest) && (oldest.IsCompleted || !_window.IsLinkLong)))
+                {
+                    if (await pages.Dequeue().ConfigureAwait(false) is not { } page)
+                    {
+                        return _total;
+                    }
+
+                    page.Remaining.ForEach(ranges.Enqueue);
+                    await PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+                }
+                else if (NarrowToWork(replica, ranges.Dequeue()) is { IsEmpty: false } range)
+                {
+                    var beganAt = await _window.BeginAsync(stop).ConfigureAwait(false);
+                    pages.Enqueue(ComparePageAsync(replica, range, ranges, beganAt, stop));
+                }
             }
-
-            // Covered is the part of the page that the response describes: less than all if the other node has many
-            // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
-            var (covered, differing, localOnly) = page.Diff(response);
-            if (!FetchesUnknownRows)
-            {
-                differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
-            }
-
-            // The next page's comparison shares the frame that fetches these rows, so a page costs one round trip.
-            var rest = remaining.After(covered.Range);
-            next = differing.Count > 0 ? BeginPage(replica, rest, isUrgent: false, stop) : null;
-
-            LowerCompleteness(response.Completeness);
-            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
-            if (exchanged is not { } fetchedBytes)
-            {
-                return _total;
-            }
-
-            CountRows(covered, differing);
-            await PaceAsync(page.Bytes + fetchedBytes, stop).ConfigureAwait(false);
-            next ??= BeginPage(replica, rest, isUrgent: true, stop);
+        }
+        finally
+        {
+            // No page may write to the replica after the comparison has ended.
+            await ((Task)Task.WhenAll(pages)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return _total with
@@ -118,7 +121,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        // As in BeginPage, the generation is taken before the page is read.
+        // As in ComparePageAsync, the generation is taken before the page is read.
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
@@ -147,21 +150,72 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
     }
 
-    /// <summary>Reads the first page of a range, and requests its comparison; null if nothing is left.</summary>
-    private PendingPage? BeginPage(LocalReplica replica, StorageKeyRange range, bool isUrgent, CancellationToken stop)
+    /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
+    /// <param name="replica">This node's replica.</param>
+    /// <param name="range">The range.</param>
+    /// <param name="ranges">On a long link, this gets the rest of the range before the call returns.</param>
+    /// <param name="beganAt">What the window has returned.</param>
+    /// <param name="stop">Cancels the comparison.</param>
+    /// <returns>Null if the comparison has to stop.</returns>
+    private async Task<ComparedPage?> ComparePageAsync(
+        LocalReplica replica,
+        StorageKeyRange range,
+        Queue<StorageKeyRange> ranges,
+        long beganAt,
+        CancellationToken stop
+    )
     {
-        // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows. If
-        // a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row by that
-        // old generation.
-        var generation = services.Gossip.State.Generation;
-        range = FetchesUnknownRows || range.IsEmpty ? range : SkipToNextLocalRow(replica, range);
-        if (range.IsEmpty)
+        try
         {
-            return null;
-        }
+            // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows.
+            // If a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row
+            // by that old generation.
+            var generation = services.Gossip.State.Generation;
+            var page = ReplicaPage.Read(replica, range);
+            var isLinkLong = _window.IsLinkLong;
+            if (isLinkLong)
+            {
+                ranges.Enqueue(range.After(page.Range));
+                range = page.Range;
+            }
 
-        var page = ReplicaPage.Read(replica, range);
-        return new PendingPage(range, page, generation, RequestAsync([page.ToCompareRequest()], stop, isUrgent));
+            var responses = await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false);
+            if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), SetVersion))
+            {
+                return null;
+            }
+
+            // Covered is the part of the page that the response describes: less than all if the other node has many
+            // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
+            var (covered, differing, localOnly) = page.Diff(response);
+            if (!FetchesUnknownRows)
+            {
+                differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
+            }
+
+            // Only the other node knows where its further pages begin.
+            var rest = range.After(covered.Range);
+            var splitting = RequestAsync(
+                isLinkLong && FetchesUnknownRows && !rest.IsEmpty ? [ReplicaPage.ToSplitRequest(rest)] : [],
+                stop
+            );
+            LowerCompleteness(response.Completeness);
+            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
+            if (exchanged is not { } fetchedBytes)
+            {
+                return null;
+            }
+
+            CountRows(covered, differing);
+            return new ComparedPage(
+                page.Bytes + fetchedBytes,
+                await splitting.ConfigureAwait(false) is [var ends] ? ReplicaPage.Split(rest, ends) : [rest]
+            );
+        }
+        finally
+        {
+            _window.End(beganAt);
+        }
     }
 
     /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
@@ -191,18 +245,26 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     private Task PaceAsync(long bytes, CancellationToken stop) =>
         rateLimit?.PaceAsync(bytes, stop) ?? Task.CompletedTask;
 
-    /// <summary>Narrows a range to start at this replica's next row; it becomes empty if there is none.</summary>
-    private static StorageKeyRange SkipToNextLocalRow(LocalReplica replica, StorageKeyRange range) =>
-        range with
+    /// <summary>Without unknown rows to fetch, the work starts at this replica's next row, if there is one.</summary>
+    private StorageKeyRange NarrowToWork(LocalReplica replica, StorageKeyRange range)
+    {
+        if (FetchesUnknownRows || range.IsEmpty)
         {
-            From = replica.Read(range.From, range.To, max: 1, maxBytes: 0) is [var next] ? next.StorageKey : range.To,
-        };
+            return range;
+        }
+
+        var rows = replica.Read(range.From, range.To, max: 1, maxBytes: 0);
+        return range with { From = rows is [var next] ? next.StorageKey : range.To };
+    }
 
     /// <summary>Counts the compared rows: the local ones, and those that only the other replica has.</summary>
     private void CountRows(ReplicaPage covered, List<byte[]> differing)
     {
-        var keys = covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance);
-        _total = _total with { Rows = _total.Rows + keys.Count() };
+        var keys = covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count();
+        lock (_gate)
+        {
+            _total = _total with { Rows = _total.Rows + keys };
+        }
     }
 
     /// <summary>
@@ -268,25 +330,23 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     private void CountRepairs(int fetched, int sent, bool wasSendRejected)
     {
         services.Metrics.ComparisonRepairs.Add(fetched + sent);
-        _total = _total with
+        lock (_gate)
         {
-            Fetched = _total.Fetched + fetched,
-            Sent = _total.Sent + sent,
-            IsOneWay = _total.IsOneWay || wasSendRejected,
-        };
+            _total = _total with
+            {
+                Fetched = _total.Fetched + fetched,
+                Sent = _total.Sent + sent,
+                IsOneWay = _total.IsOneWay || wasSendRejected,
+            };
+        }
     }
 
     /// <summary>
     /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
     /// </summary>
-    private async Task<ReplicaResponse[]?> RequestAsync(
-        IEnumerable<ReplicaRequest> requests,
-        CancellationToken stop,
-        bool isUrgent = true
-    )
+    private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop)
     {
-        var requesting = services.Peers.RequestAllAsync(node, requests, stop, isUrgent: isUrgent);
-        if (await requesting.ConfigureAwait(false) is not { } responses)
+        if (await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is not { } responses)
         {
             return null;
         }
@@ -299,14 +359,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// Keeps the lowest completeness that the other replica reports. From it, <see cref="AntiEntropy"/> concludes
     /// whether this replica now has all writes. If the other was filled only midway, the earlier pages lacked rows.
     /// </summary>
-    private void LowerCompleteness(Completeness completeness) =>
-        _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
+    private void LowerCompleteness(Completeness completeness)
+    {
+        lock (_gate)
+        {
+            _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
+        }
+    }
 
-    /// <summary>The first page of the range that remains, whose comparison is requested.</summary>
-    private sealed record PendingPage(
-        StorageKeyRange Remaining,
-        ReplicaPage Page,
-        long Generation,
-        Task<ReplicaResponse[]?> Comparing
-    );
+    /// <summary>A page's cost for the rate limit, and the parts of its range that it has not covered.</summary>
+    private sealed record ComparedPage(long Bytes, List<StorageKeyRange> Remaining);
 }

@@ -74,6 +74,35 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
             : ReplicaResponse.WithRecord(RowHashes.Write(page.Rows, isComplete));
     }
 
+    /// <summary>Builds the request for the ends of another replica's pages in an ascending range.</summary>
+    public static ReplicaRequest ToSplitRequest(StorageKeyRange range) =>
+        new(ReplicaRequestKind.Split, StorageKey: range.From, Argument: 0, Record: range.To);
+
+    /// <summary>Serves that request. The response has the format of a comparison's, with empty records.</summary>
+    public static ReplicaResponse RespondToSplit(LocalReplica replica, in ReplicaRequest request)
+    {
+        var pages = ReadAll(replica, new(request.StorageKey, request.Record.ToArray())).Take(PageWindow.MaxPages);
+        return ReplicaResponse.WithRecord(
+            RowHashes.Write([.. pages.Select(page => new StoredReplicaRow(page.Range.To, []))], isComplete: true)
+        );
+    }
+
+    /// <summary>
+    /// Cuts a range as that response says. What follows the listed pages comes first, so that it is cut in turn while
+    /// they are fetched.
+    /// </summary>
+    public static List<StorageKeyRange> Split(StorageKeyRange range, ReplicaResponse response)
+    {
+        var pages = new List<StorageKeyRange>();
+        foreach (var (end, _) in RowHashes.Read(response.Record, out _))
+        {
+            pages.Add(range with { To = end });
+            range = range.After(pages[^1]);
+        }
+
+        return [range, .. pages];
+    }
+
     /// <summary>Builds the request that compares this page with another replica's.</summary>
     public ReplicaRequest ToCompareRequest() =>
         new(
