@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftCluster.Chaos;
+using RaftCluster.Chaos.Ageing;
 using RaftCluster.Chaos.Archive;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
@@ -26,6 +27,7 @@ var root = new RootCommand(
     DocumentsCommand.Create(),
     DevicesCommand.Create(),
     ArchiveCommand.Create(),
+    AgeingCommand.Create(),
     FloodCommand.Create(),
     PowerCommand.Create(),
 };

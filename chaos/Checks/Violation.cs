@@ -104,6 +104,9 @@ internal enum Promise
 
     /// <summary>The pages of a list have each key once, in order.</summary>
     ListsAreInOrder,
+
+    /// <summary>With the same live data, memory, files and the time of a start level off.</summary>
+    AgeCostsNothing,
 }
 
 /// <summary>A violation of a guarantee, found by a check.</summary>
