@@ -47,6 +47,9 @@ spec:
             {{- with $s3.endpoint }}
             - {{ include "raftcluster.literal" (printf "--s3-endpoint=%s" .) }}
             {{- end }}
+            {{- with get (.Values.options | default dict) "s3-addressing" }}
+            - --s3-addressing={{ . }}
+            {{- end }}
             {{- if $s3.allowHttp }}
             - --insecure
             {{- end }}

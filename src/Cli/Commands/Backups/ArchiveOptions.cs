@@ -16,6 +16,7 @@ internal sealed class ArchiveOptions
         ),
         Text("--s3-endpoint", "url", "The bucket's server. Default: Amazon's."),
         Text("--s3-region", "name", "The bucket's region. Default: us-east-1."),
+        Text("--s3-addressing", "style", "Where requests name the bucket: path or host. Default: path."),
     ];
 
     private readonly Option<bool> _insecure = new("--insecure")

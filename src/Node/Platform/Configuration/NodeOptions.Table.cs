@@ -421,6 +421,20 @@ public sealed partial record NodeOptions
         "the bucket's credentials in AWS's format, or the word ambient for the role of the pod or machine",
         Requires = "backup-url"
     )]
+    [CustomOption(
+        "s3-addressing",
+        "STYLE",
+        "where requests to --s3-endpoint name the bucket: path or host",
+        Default = "path",
+        Requires = "backup-url"
+    )]
+    [CustomOption(
+        "s3-encryption",
+        "METHOD",
+        "the encryption that uploads ask the server for: AES256, aws:kms or aws:kms:KEY",
+        Default = "none",
+        Requires = "backup-url"
+    )]
     public S3Options? S3 { get; init; }
 
     /// <summary>The maximum is 49 days, because a timer accepts little more than that.</summary>

@@ -14,6 +14,15 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
     /// <summary>Whether the AWS SDK searches the environment for credentials, instead of reading a file.</summary>
     public bool IsAmbient => Credentials == "ambient";
 
+    /// <summary>Whether the bucket's name goes into the endpoint's host, and not into its path.</summary>
+    public bool IsBucketInHost { get; init; }
+
+    /// <summary>The encryption that uploads ask the server for: <c>AES256</c> or <c>aws:kms</c>; null for none.</summary>
+    public string? Encryption { get; init; }
+
+    /// <summary>The key for <c>aws:kms</c>; null for the bucket's.</summary>
+    public string? EncryptionKey { get; init; }
+
     /// <summary>Reads and validates the options.</summary>
     /// <param name="valueOf">Returns an option's text by its name without dashes; null if it is not specified.</param>
     /// <param name="isInsecure">Whether plain HTTP may leave this machine.</param>
@@ -55,11 +64,35 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
             addError("s3-credentials", "takes the path of a credentials file, not its content");
         }
 
-        return new S3Options(endpoint, region, credentials);
+        var addressing = valueOf("s3-addressing");
+        if (addressing is not (null or "path" or "host"))
+        {
+            addError("s3-addressing", $"'{addressing}' is neither path nor host");
+        }
+        else if (addressing == "host" && endpoint is { HostNameType: not UriHostNameType.Dns })
+        {
+            addError("s3-addressing", "host needs an --s3-endpoint with a DNS name");
+        }
+
+        var encryption = EncryptionPattern().Match(valueOf("s3-encryption") ?? "");
+        if (!encryption.Success)
+        {
+            addError("s3-encryption", "is not AES256, aws:kms or aws:kms:KEY");
+        }
+
+        return new S3Options(endpoint, region, credentials)
+        {
+            IsBucketInHost = addressing == "host",
+            Encryption = encryption.Groups["method"] is { Success: true } method ? method.Value : null,
+            EncryptionKey = encryption.Groups["key"] is { Success: true } key ? key.Value : null,
+        };
     }
 
     [GeneratedRegex(@"^[A-Za-z0-9_-]{1,64}\z")]
     private static partial Regex RegionPattern();
+
+    [GeneratedRegex(@"^((?<method>AES256)|(?<method>aws:kms)(:(?<key>[!-~]+))?)?\z")]
+    private static partial Regex EncryptionPattern();
 
     // Matches a line of a credentials file, such as "aws_secret_access_key = ...".
     [GeneratedRegex(@"aws_\w+\s*=", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]

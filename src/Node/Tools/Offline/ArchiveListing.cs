@@ -7,9 +7,11 @@ internal static class ArchiveListing
 {
     /// <summary>
     /// Prints each history of the archive (one epoch of a cluster) with the ranges of revisions that can be restored.
+    /// A history comes after the one that it was restored from.
     /// </summary>
     public static void Print(List<ArchivedHistory> histories, bool asJson, TextWriter output)
     {
+        histories = [.. histories.OrderBy(history => history.Epoch).ThenBy(history => history.Files[0].CreatedAt)];
         if (asJson)
         {
             var archive = new ArchiveOutput([.. histories.Select(HistoryOutput.Of)]);
@@ -27,6 +29,10 @@ internal static class ArchiveListing
             // Without ranges, the history's own text says that it has no full backup.
             output.WriteLine(history.Ranges.Count == 0 ? history.ToString() : history.Name);
             history.Ranges.ForEach(range => output.WriteLine($"  {range}"));
+            if (history.Epoch > 1)
+            {
+                output.WriteLine($"  it was restored or recovered from a history of epoch {history.Epoch - 1}");
+            }
         }
     }
 }

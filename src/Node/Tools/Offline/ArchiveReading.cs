@@ -31,7 +31,9 @@ internal sealed class ArchiveReading(
     private readonly List<ArchivedFile> _opened = [];
 
     /// <summary>Calls <paramref name="run"/> until it succeeds. If no files are left, it throws the last failure.</summary>
-    public async Task<int> RunAsync(Func<BackupChain, Task<int>> run)
+    /// <param name="run">Reads the files.</param>
+    /// <param name="listAll">Lists the older files too; null if the history has them already.</param>
+    public async Task<int> RunAsync(Func<BackupChain, Task<int>> run, Func<Task<ArchivedHistory>>? listAll)
     {
         var files = history;
 
@@ -51,6 +53,11 @@ internal sealed class ArchiveReading(
                 fruitless = chain?.Progress.Files > 0 ? 0 : fruitless + 1;
                 _unusable.Add(file.Address);
                 _nodesWithUnusable.Add(file.Prefix);
+                if (listAll is not null && OtherFilesThatReach(fixedTarget) is null)
+                {
+                    (history, listAll) = (await listAll().ConfigureAwait(false), null);
+                }
+
                 if (fruitless == MaxFruitlessAttempts || OtherFilesThatReach(fixedTarget) is not { } others)
                 {
                     warn($"no other files reach {target}; without the unusable ones, {history.Without(IsUnusable)}");
@@ -59,6 +66,12 @@ internal sealed class ArchiveReading(
 
                 warn($"{failed.Message}; starting again without that file");
                 files = others;
+            }
+            catch (BackupException unfit) when (unfit.ExitCode == ExitCode.Usage && listAll is not null)
+            {
+                // An older full backup may fit the keys or the time.
+                (history, listAll) = (await listAll().ConfigureAwait(false), null);
+                files = _unusable.Count == 0 ? history : history.Without(IsUnusable);
             }
         }
     }

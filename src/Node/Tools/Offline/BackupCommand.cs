@@ -38,7 +38,7 @@ internal static partial class BackupCommand
         tables out of a restore.
         BACKUPS is an ARCHIVE, or the FILE of a full backup and then its increments in their order.
         ARCHIVE is a folder of scheduled backups, or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
-        [--s3-region NAME] [--insecure]. --history NAME chooses one of several histories in it.
+        [--s3-region NAME] [--s3-addressing STYLE] [--insecure]. --history NAME chooses one of several histories in it.
         TARGET is [--to-revision N] or [--to-time TIME], as 2027-01-31T17:59:00Z. The default is the newest revision.
         --identity FILE has age's private keys for encrypted backups, and may be repeated.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a

@@ -16,6 +16,9 @@ internal sealed class BackupLocation : IDisposable
 {
     private const int FilesPerProgressLine = 50_000;
 
+    /// <summary>How far before its target a restore lists at first. That has a daily full backup.</summary>
+    private static readonly TimeSpan _firstLookBack = TimeSpan.FromHours(26);
+
     private readonly OfflineArguments _arguments;
     private readonly TextWriter _error;
     private readonly AgeIdentities _identities;
@@ -26,6 +29,9 @@ internal sealed class BackupLocation : IDisposable
     /// <summary>The URL, if it names one backup in a bucket and not the whole archive.</summary>
     private readonly string? _singleFileUrl;
 
+    /// <summary>The history that <c>--history</c> or the URL names.</summary>
+    private readonly string? _history;
+
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
     /// <param name="arguments">The command's arguments.</param>
     /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
@@ -34,6 +40,7 @@ internal sealed class BackupLocation : IDisposable
     {
         _error = error;
         _arguments = arguments;
+        _history = arguments["--history"];
         _identities = AgeIdentities.Read(arguments.All("--identity"));
         if (arguments.Positional.Find(word => IsUrl(word) || Directory.Exists(word)) is not { } location)
         {
@@ -63,6 +70,11 @@ internal sealed class BackupLocation : IDisposable
             _singleFileUrl = location;
             url = url with { Key = string.Join('/', prefix) };
         }
+        else if (url.Key.Split('/') is [.. var parent, var last] && ArchivedFile.IsHistoryName(last))
+        {
+            _history ??= last;
+            url = url with { Key = string.Join('/', parent) };
+        }
 
         var options = ReadS3Options(arguments, Environment.GetEnvironmentVariable);
         _store = new S3Store(
@@ -73,10 +85,13 @@ internal sealed class BackupLocation : IDisposable
 
     /// <summary>The options with a value that every command for backups takes.</summary>
     public static string[] Options { get; } =
-    ["--s3-endpoint", "--s3-region", "--s3-credentials", "--history", "--identity"];
+    ["--s3-endpoint", "--s3-region", "--s3-credentials", "--s3-addressing", "--history", "--identity"];
 
     /// <summary>Whether the command chooses the files itself.</summary>
     public bool IsArchive => _store is not null && _singleFileUrl is null;
+
+    /// <summary>The only folder to list. A name with a history id at its end has no folder of its own.</summary>
+    private string? HistoryFolder => _history is not null && ArchivedFile.IsHistoryName(_history) ? _history : null;
 
     /// <summary>Reads the <c>--s3-</c> options, or else the variables that a node reads for them.</summary>
     /// <exception cref="BackupException">One is invalid.</exception>
@@ -100,16 +115,19 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError($"{_arguments.Positional[0]} is neither a folder nor the URL of an archive");
         }
 
-        // A name with a history id at its end has no folder of its own.
-        var only = _arguments["--history"] is { } asked && ArchivedFile.IsHistoryName(asked) ? asked : null;
-        var all = await ListAsync(only).ConfigureAwait(false);
-        if (only is not null && all.Count == 0)
+        var all = await ListAsync(HistoryFolder, start: null).ConfigureAwait(false);
+        if (HistoryFolder is not null && all.Count == 0)
         {
             // The error names the histories that there are.
-            all = await ListAsync(history: null).ConfigureAwait(false);
+            all = await ListAsync(history: null, start: null).ConfigureAwait(false);
         }
 
-        return _arguments["--history"] is not { } name
+        if (all.Count == 0 && _store is S3Store { NearbyArchive: { } nearby })
+        {
+            Warn($"there are scheduled backups in {nearby}");
+        }
+
+        return _history is not { } name
             ? all
             : [all.Find(each => each.Name == name) ?? throw UsageError($"there is no history {name}; {Describe(all)}")];
     }
@@ -143,14 +161,10 @@ internal sealed class BackupLocation : IDisposable
             return await run(BackupChain.OfFiles(files, target)).ConfigureAwait(false);
         }
 
-        var histories = await ListAsync().ConfigureAwait(false);
-        if (histories is not [var history])
-        {
-            throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
-        }
-
+        var (history, isWhole) = await ListRecentAsync(target).ConfigureAwait(false);
+        history ??= await ListOneAsync().ConfigureAwait(false);
         return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn)
-            .RunAsync(run)
+            .RunAsync(run, listAll: isWhole ? null : ListOneAsync)
             .ConfigureAwait(false);
     }
 
@@ -166,11 +180,52 @@ internal sealed class BackupLocation : IDisposable
 
     private void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
 
-    private async Task<List<ArchivedHistory>> ListAsync(string? history)
+    private async Task<ArchivedHistory> ListOneAsync()
+    {
+        var histories = await ListAsync().ConfigureAwait(false);
+        return histories is [var history]
+            ? history
+            : throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
+    }
+
+    /// <summary>Lists a bucket only as far back as a full backup that leads to a target.</summary>
+    /// <returns>No history if only <see cref="ListOneAsync"/> can find it, or say what is wrong.</returns>
+    private async Task<(ArchivedHistory? History, bool IsWhole)> ListRecentAsync(RestoreTarget target)
+    {
+        var canSkip = _store is S3Store && _history == HistoryFolder;
+        var starts = ListingStart.Widening(
+            target.Time ?? TimeProvider.System.GetUtcNow(),
+            _firstLookBack,
+            keepsFetched: true
+        );
+        foreach (var start in canSkip ? starts : [])
+        {
+            // The first page of each node is always fetched, so even a history without recent files shows.
+            if (await ListAsync(HistoryFolder, start).ConfigureAwait(false) is not [var seen])
+            {
+                break;
+            }
+
+            if (!start.HasSkipped)
+            {
+                return (seen, IsWhole: true);
+            }
+
+            var recent = seen.Without(file => file.CreatedAt < start.Time);
+            if (recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null)
+            {
+                return (recent, IsWhole: false);
+            }
+        }
+
+        return (null, IsWhole: true);
+    }
+
+    private async Task<List<ArchivedHistory>> ListAsync(string? history, ListingStart? start)
     {
         var files = new List<ArchivedFile>();
         var texts = new HashSet<string>();
-        await foreach (var file in _store!.ListAsync(history, start: null, default).ConfigureAwait(false))
+        await foreach (var file in _store!.ListAsync(history, start, default).ConfigureAwait(false))
         {
             files.Add(
                 file with

@@ -80,7 +80,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
             var site = RestoredSite.Finish(data, StorePointer.First.Folder, restored.Identity, ReplacesSite);
-            restored = restored with { Site = site };
+            restored = restored with { Site = site, Subscriptions = CountSubscriptions(data) };
 
             // The lineage lists the former epochs whose replicas of tables without a leader a node may keep. After a
             // restore there are none.
@@ -158,6 +158,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,
         };
+    }
+
+    private static long CountSubscriptions(string dataFolder)
+    {
+        using var store = RowStore.Open(Path.Combine(dataFolder, StorePointer.First.Folder));
+        using var rows = store.Read();
+        return rows.SizeOf(SystemTables.Subscriptions).Rows;
     }
 
     /// <summary>Leaves out the rows of placed tables, and returns the names of those tables.</summary>
@@ -256,6 +263,9 @@ internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity,
 {
     /// <summary>The site that was backed up; null if the cluster had no links.</summary>
     public RestoredSite? Site { get; init; }
+
+    /// <summary>How many subscriptions the new cluster has.</summary>
+    public long Subscriptions { get; init; }
 
     /// <summary>The tables without a leader.</summary>
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];

@@ -122,6 +122,16 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
                 + $"{identity.Http}"
         );
+        output.WriteLine(
+            $"Run it as the folder's owner, {Environment.UserName}. Give every node its options for TLS, tokens and "
+                + "backups, but no --members."
+        );
+        output.WriteLine("A copy for a test must not archive to the same place: it would add a second history there.");
+        if (restored.Subscriptions > 0)
+        {
+            output.WriteLine("Its subscriptions are paused: 'raftctl subscription list' shows them.");
+        }
+
         if (restored.Site is { } site)
         {
             output.WriteLine(site.Describe());

@@ -67,6 +67,12 @@ internal sealed partial record ArchivedFile(
             IsEncrypted ? BackupFormat.EncryptedSuffix : ""
         );
 
+    /// <summary>The epoch in its name; 0 if that is no number.</summary>
+    public int Epoch =>
+        int.TryParse(Prefix.AsSpan()[(Prefix.LastIndexOf('e') + 1)..^1], CultureInfo.InvariantCulture, out var epoch)
+            ? epoch
+            : 0;
+
     /// <summary>Whether it is a full backup.</summary>
     public bool IsFull => Kind == BackupHeader.Full;
 

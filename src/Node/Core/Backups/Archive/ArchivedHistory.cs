@@ -61,6 +61,9 @@ internal sealed class ArchivedHistory
     /// <summary>The history's name.</summary>
     public string Name { get; }
 
+    /// <summary>The epoch, which each restore or recovery raises by one. The history must have a file.</summary>
+    public int Epoch => _files[0].Epoch;
+
     /// <summary>What can be restored, in order.</summary>
     public List<RestorableRange> Ranges { get; } = [];
 

@@ -41,6 +41,9 @@ internal sealed class BackupJournal(string dataFolder)
 
     private const string LengthWord = "Length";
 
+    /// <summary>The first line of a journal that was begun before the node had judged the files in its store.</summary>
+    private const string NewWord = "New";
+
     /// <summary>The length of a file whose upload has begun, and was not confirmed.</summary>
     private const long Unconfirmed = -1;
 
@@ -58,9 +61,31 @@ internal sealed class BackupJournal(string dataFolder)
     private int _added;
     private int _dropped;
     private bool _isLoaded;
+    private bool _isNew;
 
-    /// <summary>Whether the file exists. It does once the node has looked at its backups for the first time.</summary>
-    public bool Exists => File.Exists(_path);
+    /// <summary>Whether the node has yet to judge the files in its store for the first time.</summary>
+    public bool IsNew
+    {
+        get
+        {
+            lock (_gate)
+            {
+                Load();
+                return _isNew || !File.Exists(_path);
+            }
+        }
+    }
+
+    /// <summary>Lets a new journal record uploads, and stay new until <see cref="Update"/>.</summary>
+    public void BeginEarly()
+    {
+        lock (_gate)
+        {
+            Load();
+            _isNew = true;
+            Rewrite();
+        }
+    }
 
     /// <summary>The recorded origin of a backup; null if the journal does not know it.</summary>
     public FileOrigin? OriginOf(ArchivedFile file)
@@ -173,8 +198,9 @@ internal sealed class BackupJournal(string dataFolder)
                 _entries[name] = entry with { Origin = FileOrigin.Unproven };
             }
 
-            if (changes.Count > 0 || _leftAloneUpTo.Count != leftAloneBefore || !Exists)
+            if (changes.Count > 0 || _leftAloneUpTo.Count != leftAloneBefore || IsNew)
             {
+                _isNew = false;
                 Rewrite();
             }
 
@@ -221,10 +247,13 @@ internal sealed class BackupJournal(string dataFolder)
             return;
         }
 
-        foreach (var line in Exists ? File.ReadLines(_path) : [])
+        foreach (var line in File.Exists(_path) ? File.ReadLines(_path) : [])
         {
             switch (line.Split(' '))
             {
+                case [NewWord]:
+                    _isNew = true;
+                    break;
                 case [var word, var name]
                     when Enum.TryParse<FileOrigin>(word, out var origin)
                         && ArchivedFile.Parse(name, history: "", bytes: 0) is { } file:
@@ -284,7 +313,8 @@ internal sealed class BackupJournal(string dataFolder)
 
     private void Rewrite()
     {
-        DurableFile.Replace(_path, Encoding.UTF8.GetBytes(string.Concat(_entries.Values.Select(entry => entry.Lines))));
+        var lines = _entries.Values.Select(entry => entry.Lines).Prepend(_isNew ? NewWord : "");
+        DurableFile.Replace(_path, Encoding.UTF8.GetBytes(string.Concat(lines)));
         _dropped = 0;
     }
 

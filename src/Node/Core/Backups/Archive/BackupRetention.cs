@@ -18,9 +18,9 @@ internal static class BackupRetention
         BackupSchedule schedule
     )
     {
-        if (FindOldestRetained(files, made, schedule) is not { } oldestRetained)
+        var oldestRetained = FindOldestRetained(files, made, schedule) ?? FindOldestOfAllNodes(files, made, schedule);
+        if (oldestRetained is null)
         {
-            // The node has too few full backups yet. Its first one must not remove the older ones of other nodes.
             return null;
         }
 
@@ -51,8 +51,7 @@ internal static class BackupRetention
     {
         // A node also makes unscheduled full backups, after a gap or for new keys. In an archive those must not shorten
         // the time that can be restored. With a daily full backup and a Keep of 7, the oldest is at least 6 days old.
-        var secondsBetweenFullBackups = schedule.Every.TotalSeconds * (schedule.Increments + 1);
-        var minAgeSeconds = secondsBetweenFullBackups * (schedule.Keep - 1);
+        var minAgeSeconds = SecondsBetweenFull(schedule) * (schedule.Keep - 1);
         return files
             .TakeWhile(file => file.Name != made.Name)
             .Where(file => file.IsFull && file.Prefix == made.Prefix)
@@ -62,4 +61,29 @@ internal static class BackupRetention
                 !schedule.IsArchive || (made.CreatedAt - file.CreatedAt).TotalSeconds >= minAgeSeconds
             );
     }
+
+    /// <summary>
+    /// The same among all nodes of an archive, whose machines may be replaced before any has enough backups of its own.
+    /// Several nodes back up at once, so only one backup counts for each interval.
+    /// </summary>
+    private static ArchivedFile? FindOldestOfAllNodes(
+        List<ArchivedFile> files,
+        ArchivedFile made,
+        BackupSchedule schedule
+    )
+    {
+        var (oldest, count) = (made, 1);
+        foreach (var full in files.TakeWhile(file => file.Name != made.Name).Where(file => file.IsFull).Reverse())
+        {
+            if (count < schedule.Keep && (oldest.CreatedAt - full.CreatedAt).TotalSeconds >= SecondsBetweenFull(schedule))
+            {
+                (oldest, count) = (full, count + 1);
+            }
+        }
+
+        return schedule.IsArchive && count == schedule.Keep ? oldest : null;
+    }
+
+    private static double SecondsBetweenFull(BackupSchedule schedule) =>
+        schedule.Every.TotalSeconds * (schedule.Increments + 1);
 }

@@ -134,6 +134,22 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
+    /// Whether a node with a new journal may write before it has judged all files: the store has only this cluster's
+    /// marker, and none of the nodes' newest files has a write that the cluster has lost. It records nothing.
+    /// </summary>
+    public async Task<bool> MayContinueAsync(
+        List<ArchivedFile> newest,
+        Func<CancellationToken, Task> catchUpAsync,
+        CancellationToken token
+    )
+    {
+        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
+        await catchUpAsync(token).ConfigureAwait(false);
+        _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
+        return _hasMarker && markers.Count == 1 && !newest.Exists(IsNewlyProvenForeign);
+    }
+
+    /// <summary>
     /// Whether the node may remove a file, after a whole listing was judged. The files that are still unrecorded then
     /// are its own old segments, and other nodes' files with the history id.
     /// </summary>
@@ -206,7 +222,7 @@ internal sealed partial class FileOwnership(
         Func<ArchivedFile, bool> hasHistoryId
     )
     {
-        var hasJournal = journal.Exists;
+        var hasJournal = !journal.IsNew;
         var changes = JudgeUnknownFiles(files, hasHistoryId, hasJournal);
         var wasRolledBack = hasJournal && HasForgottenNewestFiles(files, lookalikes);
         var foreign = lookalikes.FindAll(IsNewlyProvenForeign);

@@ -163,12 +163,19 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
         )
         {
             ShouldIncludePredicate = (ref entry) =>
-                entry.FileName.Contains(extension, StringComparison.Ordinal) && start?.Skips(entry.FileName) != true,
+                entry.FileName.Contains(extension, StringComparison.Ordinal) && !IsSkipped(entry.FileName),
         }
             // Exists reads the length too, so a file that another node removes meanwhile causes no error.
             .Where(file => file.Exists)
             .Select(file => ArchivedFile.Parse(file.FullName, ofHistory, file.Length))
             .OfType<ArchivedFile>();
+
+    private bool IsSkipped(ReadOnlySpan<char> name)
+    {
+        var isSkipped = start?.Skips(name) == true;
+        start?.HasSkipped |= isSkipped;
+        return isSkipped;
+    }
 
     /// <summary>
     /// Returns the loose files, with each one of unknown history repeated for every known history that fits its name.

@@ -121,7 +121,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         string[] folders = [folder, Path.Combine(folder, owner.History)];
         foreach (var each in folders.Where(Directory.Exists))
         {
-            foreach (var path in Directory.EnumerateFiles(each, $"{owner.Prefix}*{BackupFormat.Unfinished}"))
+            foreach (var path in Directory.EnumerateFiles(each, $"*{BackupFormat.Unfinished}"))
             {
                 var address = path[..^BackupFormat.Unfinished.Length];
                 if (ArchivedFile.Parse(address, owner.History, bytes: 0) is { } file && isAbandoned(file))

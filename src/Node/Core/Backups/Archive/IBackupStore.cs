@@ -47,7 +47,7 @@ internal interface IBackupStore : IDisposable
 
     /// <summary>Makes the store ready for a node's writes, and removes the unfinished ones that a crash left.</summary>
     /// <param name="owner">The node and its history.</param>
-    /// <param name="isAbandoned">Whether an unfinished file is the node's, and is no longer being written.</param>
+    /// <param name="isAbandoned">Whether nobody writes an unfinished file any more.</param>
     /// <param name="token">Cancels it.</param>
     Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token);
 }

@@ -48,6 +48,9 @@ internal sealed partial class NodeArchive(
     /// </summary>
     private static readonly TimeSpan _readIndexTimeout = TimeSpan.FromSeconds(30);
 
+    private static readonly TimeSpan _firstLookBack = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan _maxUploadTime = TimeSpan.FromDays(7);
+
     private readonly BackupOwner _owner = source.Owner;
 
     // The uploads that have run since the last listing began, by name, with whether they have ended. The listing may
@@ -56,6 +59,9 @@ internal sealed partial class NodeArchive(
     private readonly Lock _uploadsGate = new();
     private int _failedUploads;
     private volatile bool _wasListed;
+
+    // The length that the last backup has reached, also if it has failed.
+    private long _lastBackupBytes;
 
     /// <summary>The folder's path, or the bucket's URL.</summary>
     public string Location => store.Location;
@@ -102,16 +108,18 @@ internal sealed partial class NodeArchive(
     /// <exception cref="IOException">The store failed, or is the archive of another cluster.</exception>
     public async Task<List<ArchivedFile>> RefreshAsync(bool listsAll, CancellationToken token)
     {
-        await store
-            .PrepareAsync(
-                _owner,
-                file => file.Prefix == _owner.Prefix && _uploads.GetValueOrDefault(file.Name, true),
-                token
-            )
-            .ConfigureAwait(false);
-        if (!_wasListed && schedule.ArchiveEvery is not null && journal.HasManySegments)
+        await store.PrepareAsync(_owner, IsAbandoned, token).ConfigureAwait(false);
+        if (!_wasListed && schedule.ArchiveEvery is not null)
         {
-            await ResumeSegmentsAsync(token).ConfigureAwait(false);
+            var newest = journal.IsNew
+                ? await NewestOfAnyNodeAsync(token).ConfigureAwait(false)
+                : await NewestOwnAsync(token).ConfigureAwait(false);
+            if (newest is not null)
+            {
+                // Segments start as soon as the newest files are checked, because the listing below may take minutes.
+                Ledger.ResumeAt(newest.Revision);
+                _wasListed = true;
+            }
         }
 
         var archivedBefore = Ledger.ArchivedRevision;
@@ -169,7 +177,11 @@ internal sealed partial class NodeArchive(
         try
         {
             journal.Claim(file);
-            var bytes = await store.WriteAsync(address, backup.ExpectedBytes, WriteAsync, token).ConfigureAwait(false);
+
+            // The estimate lacks the tables without a leader. Some servers reject an upload whose parts grow for that.
+            var earlierBytes = file.IsSegment ? 0 : Math.Max(_lastBackupBytes, Ledger.Newest?.Bytes ?? 0);
+            var expectedBytes = Math.Max(backup.ExpectedBytes, earlierBytes + (earlierBytes / 2));
+            var bytes = await store.WriteAsync(address, expectedBytes, WriteAsync, token).ConfigureAwait(false);
             file = file with { Bytes = bytes };
             journal.Confirm(file);
             lock (_uploadsGate)
@@ -186,6 +198,13 @@ internal sealed partial class NodeArchive(
             _uploads[name] = true;
             throw;
         }
+        finally
+        {
+            if (!file.IsSegment)
+            {
+                _lastBackupBytes = backup.WrittenBytes;
+            }
+        }
 
         async Task WriteAsync(Stream target)
         {
@@ -201,23 +220,50 @@ internal sealed partial class NodeArchive(
         }
     }
 
-    /// <summary>
-    /// Lets segments start as soon as the newest files are checked. Listing all files since the last full backup may
-    /// take minutes.
-    /// </summary>
-    private async Task ResumeSegmentsAsync(CancellationToken token)
+    /// <summary>Another node may be gone for good. No upload takes as long as it is given here.</summary>
+    private bool IsAbandoned(ArchivedFile unfinished) =>
+        unfinished.Prefix == _owner.Prefix
+            ? _uploads.GetValueOrDefault(unfinished.Name, true)
+            : schedule.IsArchive
+                && unfinished.MayBeOf(_owner.History)
+                && time.GetUtcNow() - unfinished.CreatedAt > _maxUploadTime;
+
+    /// <summary>The node's newest file; null if it is in doubt, or if listing the others takes no longer.</summary>
+    private async Task<ArchivedFile?> NewestOwnAsync(CancellationToken token)
     {
-        if (journal.RecentListing(newestOnly: true) is not { } start)
+        if (!journal.HasManySegments || journal.RecentListing(newestOnly: true) is not { } start)
         {
-            return;
+            return null;
         }
 
         var (_, files) = await ListAsync(start, token).ConfigureAwait(false);
-        if (files?.FindLast(file => file.Prefix == _owner.Prefix) is { } newest)
+        return files?.FindLast(file => file.Prefix == _owner.Prefix);
+    }
+
+    /// <summary>The same for a new data folder, which does not know when the last file was written.</summary>
+    private async Task<ArchivedFile?> NewestOfAnyNodeAsync(CancellationToken token)
+    {
+        foreach (var start in ListingStart.Widening(time.GetUtcNow(), _firstLookBack))
         {
-            Ledger.ResumeAt(newest.Revision);
-            _wasListed = true;
+            var files = (await ListFilesAsync(start, token).ConfigureAwait(false)).Files();
+            if (!start.HasSkipped)
+            {
+                return null;
+            }
+
+            if (files.Count > 0)
+            {
+                if (!await ownership.MayContinueAsync(files, WaitForReadIndexAsync, token).ConfigureAwait(false))
+                {
+                    return null;
+                }
+
+                journal.BeginEarly();
+                return files[^1];
+            }
         }
+
+        return null;
     }
 
     /// <summary>Lists files, and selects those that are complete and of this history.</summary>
@@ -226,6 +272,14 @@ internal sealed partial class NodeArchive(
         ListingStart? start,
         CancellationToken token
     )
+    {
+        var listing = await ListFilesAsync(start, token).ConfigureAwait(false);
+        var files = await ownership.SelectOwnAsync(listing, WaitForReadIndexAsync, token).ConfigureAwait(false);
+        files?.RemoveAll(listing.Incomplete.Contains);
+        return (listing, files);
+    }
+
+    private async Task<NodeListing> ListFilesAsync(ListingStart? start, CancellationToken token)
     {
         lock (_uploadsGate)
         {
@@ -245,9 +299,7 @@ internal sealed partial class NodeArchive(
             }
         }
 
-        var files = await ownership.SelectOwnAsync(listing, WaitForReadIndexAsync, token).ConfigureAwait(false);
-        files?.RemoveAll(listing.Incomplete.Contains);
-        return (listing, files);
+        return listing;
     }
 
     /// <summary>Deletes files. A failure is only a warning, because no backup depends on it.</summary>

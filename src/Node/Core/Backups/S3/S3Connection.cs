@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using Amazon;
 using Amazon.Runtime;
+using Amazon.Runtime.Credentials;
 using Amazon.Runtime.Internal;
 using Amazon.RuntimeDependencies;
 using Amazon.S3;
@@ -52,8 +53,12 @@ internal sealed class S3Connection : IDisposable
         var credentials = options.IsAmbient ? null : new S3Credentials(options.Credentials, time, log);
         _client = new(() => CreateClient(options, credentials), LazyThreadSafetyMode.PublicationOnly);
         _time = time;
+        Options = options;
         _server = options.Endpoint?.GetLeftPart(UriPartial.Authority) ?? $"Amazon's S3 in {options.Region}";
     }
+
+    /// <summary>The options of the server.</summary>
+    public S3Options Options { get; }
 
     /// <summary>
     /// Makes requests outlast minutes of transient failures, and gets a line before each long pause. A restore sets it,
@@ -232,7 +237,7 @@ internal sealed class S3Connection : IDisposable
         {
             config.ServiceURL = endpoint.AbsoluteUri;
             config.AuthenticationRegion = options.Region;
-            config.ForcePathStyle = true;
+            config.ForcePathStyle = !options.IsBucketInHost;
         }
         else
         {
@@ -245,10 +250,23 @@ internal sealed class S3Connection : IDisposable
         }
 
         // The roles of pods need this client. The SDK would load it by reflection, which a native build lacks.
-        GlobalRuntimeDependencyRegistry.Instance.RegisterSecurityTokenServiceClient(
-            context => new AmazonSecurityTokenServiceClient(context.SecurityTokenServiceClientContextData.Region)
-        );
+        GlobalRuntimeDependencyRegistry.Instance.RegisterSecurityTokenServiceClient(CreateRoleClient);
         return new AmazonS3Client(config);
+    }
+
+    /// <summary>A profile's role is assumed with the profile's source credentials, and a pod's role with none.</summary>
+    private static AmazonSecurityTokenServiceClient CreateRoleClient(CreateInstanceContext context)
+    {
+        var wanted = context.SecurityTokenServiceClientContextData;
+        var source =
+            wanted.Action == SecurityTokenServiceClientContext.ActionContext.AssumeRoleAWSCredentials
+                ? (DefaultAWSCredentialsIdentityResolver.GetCredentials() as AssumeRoleAWSCredentials)?.SourceCredentials
+                : null;
+
+        // The SDK does not say which role of a chain it wants, so that would ask for the same client for ever.
+        return source is AssumeRoleAWSCredentials
+            ? throw new IOException("the profile assumes one role by another: name a credentials file instead")
+            : new(source ?? new AnonymousAWSCredentials(), wanted.Region);
     }
 }
 

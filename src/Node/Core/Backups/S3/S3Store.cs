@@ -13,6 +13,9 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     /// <inheritdoc/>
     public string Location => url.ToString();
 
+    /// <summary>The URL of an archive that a listing has seen further down; null for none.</summary>
+    public S3Url? NearbyArchive { get; private set; }
+
     /// <inheritdoc/>
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
@@ -29,7 +32,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
         };
         var maySkip = start is not null;
-        var skippedTo = "";
+        var (skippedFrom, skippedTo) = ("", "");
         do
         {
             var page = await connection
@@ -39,11 +42,17 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             foreach (var each in objects)
             {
                 // A server that ignores start-after begins again with the first key.
-                var isRepeated = string.CompareOrdinal(each.Key, skippedTo) <= 0;
-                maySkip &= !isRepeated;
-                if (!isRepeated && !IsSkipped(each.Key) && Parse(each.Key, each.Size) is { } file)
+                maySkip &= string.CompareOrdinal(each.Key, skippedTo) > 0;
+                var isWanted =
+                    string.CompareOrdinal(each.Key, skippedFrom) > 0
+                    && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
+                if (isWanted && Parse(each.Key, each.Size) is { } file)
                 {
                     yield return file;
+                }
+                else if (isWanted)
+                {
+                    NearbyArchive ??= ArchiveOf(each.Key);
                 }
             }
 
@@ -60,8 +69,11 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
                 // The page ends among one node's old files, so the next begins with its recent ones.
                 request.StartAfter = skippedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
                 request.ContinuationToken = null;
+                skippedFrom = last.Key;
             }
         } while ((request.ContinuationToken ?? request.StartAfter) is not null);
+
+        start?.HasSkipped = maySkip && skippedTo.Length > 0;
 
         bool IsSkipped(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
@@ -111,11 +123,11 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     /// <inheritdoc/>
     public async Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
     {
-        // One page is enough: this runs before each retry, so a node leaves few uploads at a time.
+        // One page is enough: this runs before each retry, so the nodes leave few uploads at a time.
         var request = new ListMultipartUploadsRequest
         {
             BucketName = url.Bucket,
-            Prefix = $"{url.KeyPrefix}{owner.History}/{owner.Prefix}",
+            Prefix = $"{url.KeyPrefix}{owner.History}/",
         };
         try
         {
@@ -165,6 +177,16 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     }
 
     private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
+
+    private S3Url? ArchiveOf(string key) =>
+        key.Split('/') is [.. var prefix, var history, var name]
+        && ArchivedFile.IsHistoryName(history)
+        && ArchivedFile.Parse(name, history, bytes: 0) is not null
+            ? url with
+            {
+                Key = string.Join('/', prefix),
+            }
+            : null;
 
     private ArchivedFile? Parse(string key, long? bytes) =>
         key.StartsWith(url.KeyPrefix, StringComparison.Ordinal)

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
+using Amazon.S3;
 using Amazon.S3.Model;
 using RaftCluster.Node.Platform.Configuration;
 
@@ -43,6 +44,9 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         get => _length;
         set => throw new NotSupportedException();
     }
+
+    private ServerSideEncryptionMethod? Encryption =>
+        connection.Options.Encryption is { } method ? ServerSideEncryptionMethod.FindValue(method) : null;
 
     /// <summary>
     /// The size of a part. S3 allows 10,000 parts, and some servers want them equal. So the expected bytes fit into
@@ -156,6 +160,8 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                     {
                         BucketName = target.Bucket,
                         Key = target.Key,
+                        ServerSideEncryptionMethod = Encryption,
+                        ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
                         InputStream = new RequestBody(_buffer, onProgress),
                         MD5Digest = BufferedMd5(),
                         UseChunkEncoding = false,
@@ -174,7 +180,16 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
             await connection
                 .SendAsync(
                     $"{target}",
-                    (client, stop) => client.InitiateMultipartUploadAsync(target.Bucket, target.Key, stop),
+                    (client, stop) => client.InitiateMultipartUploadAsync(
+                        new InitiateMultipartUploadRequest
+                        {
+                            BucketName = target.Bucket,
+                            Key = target.Key,
+                            ServerSideEncryptionMethod = Encryption,
+                            ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
+                        },
+                        stop
+                    ),
                     token
                 )
                 .ConfigureAwait(false)

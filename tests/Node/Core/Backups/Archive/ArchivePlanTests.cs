@@ -76,6 +76,8 @@ public sealed class ArchivePlanTests
     [InlineData("b1 b1-3 b3-5 a4 a7", 2, true, "b1 b1-3")]
     [InlineData("b1 b1-3 a4 a7", 2, false, "")]
     [InlineData("b1 b1-3 a4", 2, true, "")]
+    [InlineData("b1 b1-2 c3 c3-4 d5", 2, true, "b1 b1-2")]
+    [InlineData("b1 b1-2 c3 c3-4 d5", 2, false, "")]
     [InlineData("a1 a1+1 b1 a1", 1, true, "a1 a1+1")]
     public void Retention_removes_what_the_retained_backups_cover(string files, int keep, bool all, string expired) =>
         Assert.Equal(expired, Expired(files, new(TimeSpan.FromSeconds(1), keep, 0) { IsArchive = all }));
@@ -134,6 +136,9 @@ public sealed class ArchivePlanTests
     [InlineData("--backup-url s3://b/../p --s3-credentials c", "is not s3://BUCKET/PREFIX")]
     [InlineData("--backup-url s3://b --s3-credentials c --s3-endpoint http://s3.invalid", "add --insecure")]
     [InlineData("--backup-url s3://b --s3-credentials c --s3-endpoint https://u:p@s3.invalid", "without a user")]
+    [InlineData("--backup-url s3://b --s3-credentials c --s3-encryption kms", "is not AES256")]
+    [InlineData("--backup-url s3://b --s3-credentials c --s3-addressing dns", "neither path nor host")]
+    [InlineData("--backup-url s3://b --s3-credentials c --s3-addressing host --s3-endpoint http://[::1]", "DNS name")]
     [InlineData("--backup-folder f --s3-region r", "requires --backup-url")]
     [InlineData("--archive-every 1s", "requires --backup-folder or --backup-url")]
     public void Wrong_options_are_rejected(string options, string message)

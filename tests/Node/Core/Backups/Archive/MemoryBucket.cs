@@ -53,15 +53,23 @@ internal sealed class MemoryBucket : IAsyncDisposable
         return bucket;
     }
 
-    public S3Store Open() =>
-        new(
+    public S3Store Open(string? encryption = null)
+    {
+        var options = new Dictionary<string, string?>
+        {
+            ["s3-endpoint"] = _app.Urls.Single(),
+            ["s3-credentials"] = Credentials,
+            ["s3-encryption"] = encryption,
+        };
+        return new(
             S3Url.Parse(Url)!,
             new S3Connection(
-                new S3Options(new Uri(_app.Urls.Single()), S3Options.DefaultRegion, Credentials),
+                S3Options.Read(options.GetValueOrDefault, isInsecure: false, (_, error) => Assert.Fail(error)),
                 TimeProvider.System,
                 NullLogger.Instance
             )
         );
+    }
 
     public async ValueTask DisposeAsync()
     {

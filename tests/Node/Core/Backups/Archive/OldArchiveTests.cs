@@ -72,11 +72,11 @@ public sealed class OldArchiveTests : IAsyncLifetime
         await ArchiveAndAgeAsync();
         var segments = Keys(BackupFormat.SegmentSuffix).Count;
         var listings = 0;
-        _bucket.Fault = (context, key) =>
+        _bucket.Fault = (context, _) =>
         {
             var isFirstPage =
                 context.Request.Query["prefix"] == $"{Owner.History}/"
-                && !context.Request.Query.ContainsKey("start-after");
+                && !context.Request.Query.Keys.Any(key => key is "start-after" or "uploads");
             return isFirstPage && Interlocked.Increment(ref listings) > 1 ? 403 : null;
         };
         await _node.Node.PutAsync("b", "1");
@@ -86,6 +86,124 @@ public sealed class OldArchiveTests : IAsyncLifetime
         Assert.Null(_node.Report.Segments!.ArchivedRevision);
         _bucket.Fault = (_, _) => null;
         (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
+    }
+
+    [Fact]
+    public async Task New_data_folder_saves_segments_before_it_has_listed_all()
+    {
+        _node.SetHistoryId(7);
+        await ArchiveAndAgeAsync();
+        File.Delete(_node.Journal);
+        var segments = Keys(BackupFormat.SegmentSuffix).Count;
+        _bucket.Fault = (context, _) => context.Request.Query.ContainsKey("continuation-token") ? 403 : null;
+        await _node.Node.PutAsync("b", "1");
+        _node.Start(_store);
+        await Eventually.HoldsAsync("a segment is saved", () => Keys(BackupFormat.SegmentSuffix).Count > segments);
+        await _node.StopAsync();
+
+        // The next start still adopts the files with the node's name.
+        _bucket.Fault = (_, _) => null;
+        _node.Start(_store);
+        var last = await _node.ArchiveAsync("c");
+        await _node.StopAsync();
+        Assert.Single(Keys(BackupFormat.Suffix));
+        (await RestoreAsync()).Reaches(last);
+    }
+
+    [Fact]
+    public async Task New_data_folder_writes_nothing_beside_a_lost_write()
+    {
+        _node.SetHistoryId(7);
+        await ArchiveAndAgeAsync();
+        File.Delete(_node.Journal);
+        var lost = new ArchivedFile("", "", Owner.Prefix, BackupHeader.Segment, DateTimeOffset.UtcNow, 1, 9, 0);
+        _bucket.Objects[$"{Owner.History}/{lost.Name}"] = [];
+        var files = _bucket.Objects.Count;
+        _node.Start(_store);
+        await _node.UntilAsync(report => report.Error is not null);
+        await _node.StopCleanlyAsync();
+        Assert.Contains("has writes that this one has lost", _node.Report.Error, StringComparison.Ordinal);
+        Assert.Equal(files, _bucket.Objects.Count);
+    }
+
+    [Fact]
+    public async Task Restore_lists_one_page_a_node_but_sees_an_old_history()
+    {
+        await ArchiveAndAgeAsync();
+        var before = _bucket.Pages;
+        (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
+        Assert.InRange(_bucket.Pages - before, 1, 3);
+
+        var other = Owner with { Epoch = Owner.Epoch + 1 };
+        _bucket.Objects[$"{other.History}/{other.Prefix}20200101T000000000Z-r1{BackupFormat.Suffix}"] = [];
+        (await RestoreAsync()).Fails(ExitCode.Usage, "choose one with --history");
+        var list = await RunAsync(["list", MemoryBucket.Url, .. _bucket.Options]);
+        Assert.EndsWith($"from a history of epoch {Owner.Epoch}", list.Output.TrimEnd(), StringComparison.Ordinal);
+        string[] verify = ["verify", $"{MemoryBucket.Url}/{Owner.History}", "--quick", "--json", .. _bucket.Options];
+        (await RunAsync(verify)).Reaches(_node.Node.Store.Applied);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Restore_lists_further_back_for_an_old_full_backup(bool hasDamagedNewer)
+    {
+        var backups = _node.Node.Backups;
+        await SaveAsync(await backups.PrepareFullAsync(Token, default, DateTimeOffset.UtcNow.AddDays(-30)));
+        await _node.Node.PutAsync("a", "1");
+        await SaveAsync(backups.PrepareSegment(0, DateTimeOffset.UtcNow));
+        if (hasDamagedNewer)
+        {
+            _bucket.Objects[await SaveAsync(await backups.PrepareFullAsync(Token))][^40] ^= 1;
+        }
+
+        foreach (var name in OldNames())
+        {
+            _bucket.Objects[$"{Owner.History}/{name}"] = [];
+        }
+
+        (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
+    }
+
+    [Fact]
+    public async Task List_above_an_archive_names_it()
+    {
+        _bucket.Objects[$"prod/{Owner.History}/{OldNames()[0]}"] = [];
+        var list = await RunAsync(["list", MemoryBucket.Url, .. _bucket.Options]);
+        list.Fails(ExitCode.Ok, $"backups in {MemoryBucket.Url}/prod");
+    }
+
+    [Fact]
+    public async Task Unfinished_file_of_another_node_goes_after_a_week()
+    {
+        using var store = new FolderStore(Directory.CreateDirectory(_folder.Sub("backups")).FullName);
+        var gone = (Owner with { Node = "gone" }).Prefix;
+        var paths = Array.ConvertAll(
+            [1, 8],
+            days =>
+                store.AddressOf(
+                    Owner.History,
+                    new ArchivedFile("", "", gone, BackupHeader.Full, DateTimeOffset.UtcNow.AddDays(-days), null, 0, 0).Name
+                ) + BackupFormat.Unfinished
+        );
+        Array.ForEach(paths, path => File.Create(path).Dispose());
+        _node.Start(store);
+        await _node.CatchUpAsync();
+        await _node.StopAsync();
+        Assert.Equal([true, false], paths.Select(File.Exists));
+    }
+
+    [Fact]
+    public async Task Upload_asks_for_the_server_s_encryption()
+    {
+        string? asked = null;
+        _bucket.Fault = (context, _) =>
+        {
+            const string header = "x-amz-server-side-encryption";
+            asked = $"{context.Request.Headers[header]} {context.Request.Headers[$"{header}-aws-kms-key-id"]}";
+            return null;
+        };
+        using var store = _bucket.Open(encryption: "aws:kms:alias/backups");
+        await store.WriteMarkerAsync(Owner.History, OwnerMarker.NameOf(1), Token);
+        Assert.Equal("aws:kms alias/backups", asked);
     }
 
     [Fact, Long]
@@ -270,18 +388,25 @@ public sealed class OldArchiveTests : IAsyncLifetime
     /// <summary>Adds old segments to the journal, which named every file in 0.4.0.</summary>
     private List<string> AgeJournal()
     {
-        var start = new DateTimeOffset(2020, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        var names = Enumerable
-            .Range(0, OldSegments)
-            .Select(at =>
-                new ArchivedFile("", "", Owner.Prefix, BackupHeader.Segment, start.AddMinutes(at), 0, 0, 0).Name
-            )
-            .ToList();
+        var names = OldNames();
         File.WriteAllText(
             _node.Journal,
             string.Concat(names.Select(name => $"\nOwn {name}")) + File.ReadAllText(_node.Journal)
         );
         return names;
+    }
+
+    private List<string> OldNames()
+    {
+        var start = new DateTimeOffset(2020, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        return
+        [
+            .. Enumerable
+                .Range(0, OldSegments)
+                .Select(at =>
+                    new ArchivedFile("", "", Owner.Prefix, BackupHeader.Segment, start.AddMinutes(at), 0, 0, 0).Name
+                ),
+        ];
     }
 
     private async Task<string> SaveAsync(PreparedBackup prepared)

@@ -1,3 +1,5 @@
+using Amazon.S3;
+using Amazon.S3.Model;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Core.Backups;
@@ -42,6 +44,27 @@ public sealed class S3ConnectionTests : IDisposable
         var failure = await Record.ExceptionAsync(() => transfer);
         Assert.Equal(succeeds, failure is null);
         Assert.True(succeeds || failure!.Message.Contains("no progress for", StringComparison.Ordinal));
+    }
+
+    [Theory, InlineData(false, "http://localhost:1/vault/a"), InlineData(true, "http://vault.localhost:1/a")]
+    public async Task Bucket_is_named_in_the_path_or_in_the_host(bool isInHost, string url)
+    {
+        File.WriteAllText(_folder.Sub("s3"), "[default]\naws_access_key_id=a\naws_secret_access_key=b\n");
+        var options = new S3Options(new Uri("http://localhost:1"), S3Options.DefaultRegion, _folder.Sub("s3"));
+        using var connection = new S3Connection(options with { IsBucketInHost = isInHost }, _time, NullLogger.Instance);
+        var request = new GetPreSignedUrlRequest
+        {
+            BucketName = "vault",
+            Key = "a",
+            Protocol = Protocol.HTTP,
+            Expires = DateTime.UtcNow.AddHours(1),
+        };
+        var signed = await connection.SendAsync(
+            "s3://vault/a",
+            (client, _) => client.GetPreSignedURLAsync(request),
+            TestContext.Current.CancellationToken
+        );
+        Assert.Equal(url, signed.Split('?')[0]);
     }
 
     [Fact]
