@@ -118,4 +118,7 @@ public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, 
 
     /// <summary>The same for each CA that the node trusts.</summary>
     public IReadOnlyList<string>? TrustedAuthorities { get; init; }
+
+    /// <summary>The DNS names and IP addresses that it is for; null from an older node.</summary>
+    public IReadOnlyList<string>? Names { get; init; }
 }

@@ -146,6 +146,7 @@ internal static class Examples
         ["token list"] = ["raftctl token list"],
         ["token set"] = ["raftctl token set web --limit requests=20", "raftctl token set web --limit requests=none"],
         ["token usage"] = ["raftctl token usage"],
+        ["token rotate"] = ["raftctl token rotate --exec 'scp {files}/* root@{host}:/etc/raftcluster/'"],
         ["token revoke"] = ["raftctl token revoke web"],
         ["issuer"] = ["raftctl issuer list"],
         ["issuer create"] = ["raftctl issuer create shop --file shop.json"],
@@ -157,6 +158,7 @@ internal static class Examples
         ["cert"] = ["raftctl cert ca"],
         ["cert ca"] = ["raftctl cert ca", "raftctl cert ca --folder ./certs --days 3650"],
         ["cert node"] = ["raftctl cert node n1 10.0.0.1 raft1.example.com"],
+        ["cert rotate"] = ["raftctl cert rotate --exec 'scp {files}/* root@{host}:/etc/raftcluster/'"],
         ["cert client"] = ["raftctl cert client kube-apiserver"],
         ["backup"] = ["raftctl backup save monday.backup"],
         ["backup save"] =

@@ -141,10 +141,11 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
                 new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
             ),
             (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
-            (MemberChange.Add, { } other) => Reject(
+            (MemberChange.Add add, { } other) => Reject(
                 MembershipRejection.MemberExists,
                 $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; "
-                    + $"its addresses are changed by name, and a new node gets a new name"
+                    + $"give a new node a new name, or first run 'raftctl member move {other.Id} "
+                    + $"--url {add.Member.Url} --peer {add.Member.Peer}'"
             ),
             (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),

@@ -197,6 +197,52 @@ public sealed class SecureClusterTests : IAsyncLifetime
         );
     }
 
+    [Fact, Long]
+    public async Task Token_and_authority_are_rotated_also_after_a_failed_step()
+    {
+        Make(1, secure: true);
+        _nodes[0].Start();
+        using var old = Client(Admin);
+        await ReadyAsync(old);
+        var own = Directory.CreateDirectory(Path.Combine(_folder, "operator")).FullName;
+        var (tokens, authority) = (Path.Combine(own, "admin"), Path.Combine(own, "ca.crt"));
+        File.Copy(Path.Combine(Certificates, "ca.crt"), authority);
+        File.Copy(Path.Combine(Certificates, "ca.key"), Path.Combine(own, "ca.key"));
+        File.WriteAllText(tokens, $"{Admin}\nthe-token-of-a-colleague\n");
+        var oldAuthority = File.ReadAllText(authority);
+        var prompt = new Cli.Prompt
+        {
+            Endpoints = $"{_nodes[0].Settings.Http}",
+            TokenFile = tokens,
+            Clock = TimeProvider.System,
+        };
+
+        var install =
+            $"cd {{files}}; for f in *; do case $f in admin-token) cp $f {_folder}/admin;; "
+            + $"ca.crt) cp $f {Certificates};; *) cp $f {Certificates}/{{node}}.${{f#*.}};; esac; done";
+        await RotateAsync(ExitCodes.Usage, "cert", install, "--folder", own, "--finish");
+        await RotateAsync(ExitCodes.Local, "token", "false");
+        await RotateAsync(ExitCodes.Local, "cert", "false", "--folder", own);
+        await RotateAsync(ExitCodes.Ok, "token", install);
+        await RotateAsync(ExitCodes.Ok, "cert", install, "--folder", own, "--finish");
+
+        var lines = File.ReadAllLines(tokens);
+        Assert.Equal(["the-token-of-a-colleague"], lines[1..]);
+        Assert.DoesNotContain(oldAuthority, File.ReadAllText(authority), StringComparison.Ordinal);
+        using var now = Client(lines[0]);
+        var report = await now.GetNodeReportAsync(_nodes[0].Settings.Http, TestCluster.StartBound, Cancellation);
+        Assert.Equal(report.Certificate!.Authority, Assert.Single(report.Certificate.TrustedAuthorities!));
+        using var stale = Client(Admin);
+        var rejected = await Assert.ThrowsAsync<RaftClusterException>(() => stale.WhoAmIAsync(Cancellation));
+        Assert.Equal("unauthenticated", rejected.Code);
+
+        async Task RotateAsync(int code, string what, string exec, params string[] more) =>
+            Assert.True(
+                code == await prompt.RunAsync([what, "rotate", "--ca", authority, "--timeout=4m", "--exec", exec, .. more]),
+                prompt.Error
+            );
+    }
+
     private async Task<RaftClusterClient> StartInClearAsync()
     {
         Make(3, secure: false);

@@ -7,6 +7,11 @@ namespace RaftCluster.Cli;
 internal static class CertCommand
 {
     private const int MaxDays = 3650;
+    private const int UsualDays = 365;
+
+    internal static TimeSpan AuthorityValidity => TimeSpan.FromDays(MaxDays);
+
+    internal static TimeSpan NodeValidity => TimeSpan.FromDays(UsualDays);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new(
@@ -18,6 +23,7 @@ internal static class CertCommand
             Authority(terminal, globals),
             Node(terminal, globals),
             Client(terminal, globals),
+            AuthorityRotation.Create(terminal, globals, Folder()),
         };
 
     private static Command Authority(Terminal terminal, GlobalOptions globals)
@@ -62,7 +68,7 @@ internal static class CertCommand
             Arity = ArgumentArity.ZeroOrMore,
         };
         var folder = Folder();
-        var days = Days(365);
+        var days = Days(UsualDays);
         var command = new Command("node", "Makes a node's certificate and its key, signed by the CA of the folder.")
         {
             node,
@@ -95,7 +101,7 @@ internal static class CertCommand
     {
         var name = new Argument<string>("name") { Description = "The name of the client's token." };
         var folder = Folder();
-        var days = Days(365);
+        var days = Days(UsualDays);
         var command = new Command(
             "client",
             "Makes a client's certificate and its key, signed by the CA of the folder. "

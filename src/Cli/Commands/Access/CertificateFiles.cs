@@ -44,12 +44,51 @@ internal static class CertificateFiles
         return Write(folder, Authority, made.ExportCertificatePem(), key);
     }
 
+    /// <summary>
+    /// Makes a new CA the folder's signer, and keeps the old one behind it in <c>ca.crt</c>. The new files wait in a
+    /// subfolder, so that a second call completes one that was interrupted.
+    /// </summary>
+    /// <param name="folder">Where the old CA is.</param>
+    /// <param name="hasBegun">Whether <c>ca.crt</c> has the new CA already.</param>
+    /// <param name="validity">The validity period.</param>
+    /// <param name="now">The current time.</param>
+    internal static void AddAuthority(string folder, bool hasBegun, TimeSpan validity, DateTimeOffset now)
+    {
+        var next = Path.Combine(folder, "next-ca");
+        var (certificate, key) = ($"{Authority}.crt", $"{Authority}.key");
+        if (!hasBegun)
+        {
+            RemoveNext();
+            var both = MakeAuthority(next, validity, now)[0];
+            File.AppendAllText(both, File.ReadAllText(Path.Combine(folder, certificate)));
+            File.Move(both, Path.Combine(folder, certificate), overwrite: true);
+        }
+
+        if (File.Exists(Path.Combine(next, key)))
+        {
+            File.Move(Path.Combine(next, key), Path.Combine(folder, key), overwrite: true);
+        }
+
+        RemoveNext();
+
+        void RemoveNext()
+        {
+            if (Directory.Exists(next))
+            {
+                File.Delete(Path.Combine(next, certificate));
+                File.Delete(Path.Combine(next, key));
+                Directory.Delete(next);
+            }
+        }
+    }
+
     /// <summary>Makes a node's certificate, signed by the CA of the folder.</summary>
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="node">The node's id.</param>
     /// <param name="addresses">The DNS names and IP addresses at which clients reach the node.</param>
     /// <param name="validity">The validity period, capped at the CA's expiry.</param>
     /// <param name="now">The current time.</param>
+    /// <param name="target">Another folder for the files.</param>
     /// <returns>The files that were made.</returns>
     /// <exception cref="IOException">The CA is missing, or a file already exists or can't be written.</exception>
     /// <exception cref="ArgumentException">An address is neither a DNS name nor an IP address.</exception>
@@ -58,7 +97,8 @@ internal static class CertificateFiles
         string node,
         IEnumerable<string> addresses,
         TimeSpan validity,
-        DateTimeOffset now
+        DateTimeOffset now,
+        string? target = null
     )
     {
         using var authority = ReadAuthority(folder);
@@ -85,7 +125,7 @@ internal static class CertificateFiles
 
         // A node also connects to the other nodes, so it is both a server and a client.
         return MakeSigned(
-            folder,
+            target ?? folder,
             authority,
             node,
             [_serverAuthentication, _clientAuthentication],
@@ -180,14 +220,14 @@ internal static class CertificateFiles
         {
             return X509Certificate2.CreateFromPemFile(certificate, key);
         }
-        catch (CryptographicException damaged)
+        catch (Exception damaged) when (damaged is CryptographicException or ArgumentException)
         {
             throw new IOException($"{certificate} and {key} are no CA: {damaged.Message}", damaged);
         }
     }
 
     private static string CheckedDnsName(string text) =>
-        Uri.CheckHostName(text) == UriHostNameType.Dns
+        Uri.CheckHostName(text.StartsWith("*.", StringComparison.Ordinal) ? text[2..] : text) == UriHostNameType.Dns
             ? text
             : throw new ArgumentException($"'{text}' is neither a name nor an IP address.");
 

@@ -18,6 +18,7 @@ internal static class TokenCommand
             Set(terminal, globals),
             TokenUsageCommand.Create(terminal, globals),
             Revoke(terminal, globals),
+            TokenRotation.Create(terminal, globals),
         };
 
     private static Command Make(Terminal terminal, GlobalOptions globals)

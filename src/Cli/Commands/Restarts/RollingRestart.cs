@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Client;
@@ -188,21 +187,13 @@ internal sealed class RollingRestart(
         }
 
         await ReportAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
-        var (code, lastLine) = await RunShellAsync(
-            exec.Replace("{node}", node.Id, StringComparison.Ordinal)
-                .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
-                .Replace(
-                    "{pid}",
-                    node.Status!.Pid?.ToString(CultureInfo.InvariantCulture) ?? "",
-                    StringComparison.Ordinal
-                )
-        );
-        if (code != 0)
+        var pid = node.Status!.Pid?.ToString(CultureInfo.InvariantCulture) ?? "";
+        var command = exec.Replace("{pid}", pid, StringComparison.Ordinal);
+        if (await Shell.RunAsync(context, command, node.Listed) is { } ending)
         {
             throw new RestartStoppedException(
                 ExitCodes.Local,
-                $"the command that restarts {node.Id} ended with exit code "
-                    + $"{code}{(lastLine.Length > 0 ? $": {lastLine}" : "")}",
+                $"the command that restarts {node.Id} {ending}",
                 await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
                     : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "
@@ -231,36 +222,6 @@ internal sealed class RollingRestart(
         {
             return false;
         }
-    }
-
-    /// <summary>Runs a shell command, and sends its output to standard error.</summary>
-    /// <returns>Its exit code, and the last line of its standard error, or else of its standard output.</returns>
-    private async Task<(int Code, string LastLine)> RunShellAsync(string command)
-    {
-        string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", command] : ["/bin/sh", "-c", command];
-        using var process = Process.Start(
-            new ProcessStartInfo(shell[0], shell[1..])
-            {
-                UseShellExecute = false,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            }
-        )!;
-        var lastLines = await Task.WhenAll(RelayAsync(process.StandardOutput), RelayAsync(process.StandardError));
-        await process.WaitForExitAsync(context.Cancellation);
-        return (process.ExitCode, lastLines[1].Length > 0 ? lastLines[1] : lastLines[0]);
-    }
-
-    private async Task<string> RelayAsync(StreamReader from)
-    {
-        var last = "";
-        while (await from.ReadLineAsync(context.Cancellation) is { } line)
-        {
-            await context.Terminal.Error.WriteLineAsync(line);
-            last = line.Trim();
-        }
-
-        return last;
     }
 
     /// <summary>

@@ -95,7 +95,8 @@ internal sealed record CertificateBody(
     [Described("The earliest end of the certificate and the CAs above it.")] DateTime ChainNotAfter,
     [Described("The subject of the certificate with that end.")] string FirstToExpire,
     [Described("The SHA-256 of the public key of its CA; absent when that is not in `--tls-ca`.")] string? Authority,
-    [Described("The same for each CA in `--tls-ca`.")] string[] TrustedAuthorities
+    [Described("The same for each CA in `--tls-ca`.")] string[] TrustedAuthorities,
+    [Described("The DNS names and IP addresses that it is for.")] string[] Names
 );
 
 [Described("The latency of an operation over its last 1,024 runs, in milliseconds.", Name = "Latency")]

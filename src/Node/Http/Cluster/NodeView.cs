@@ -87,7 +87,8 @@ internal static class NodeView
                     chain.NotAfter,
                     chain.FirstToExpire,
                     chain.Authority,
-                    chain.TrustedAuthorities
+                    chain.TrustedAuthorities,
+                    [.. Platform.Security.NodeCertificates.NamesOf(certificate)]
                 )
                 : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),

@@ -1,0 +1,169 @@
+using System.Collections.Immutable;
+using System.CommandLine;
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// What <c>token rotate</c> and <c>cert rotate</c> share. Both go in steps. A step gives every member new files by the
+/// operator's command, and ends when all members show that they use them. So an interrupted run can be repeated.
+/// </summary>
+internal sealed class Rotation(CommandContext context, RaftClusterOptions options, string exec, TimeSpan within)
+{
+    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
+
+    private ImmutableArray<ListedMember> _members = [];
+
+    internal CommandContext Context => context;
+
+    /// <summary>The options of the operator's client.</summary>
+    internal RaftClusterOptions Options => options;
+
+    /// <summary>Creates a command with the common options. Its action returns why it has stopped, or null.</summary>
+    internal static Command CreateCommand(
+        Terminal terminal,
+        GlobalOptions globals,
+        string description,
+        Func<Rotation, Task<Failure?>> run
+    )
+    {
+        var exec = new Option<string>("--exec")
+        {
+            Description =
+                "How a node gets files: a command for the shell, with {node}, {host}, and {files} for their folder.",
+            HelpName = "command",
+            Required = true,
+        };
+        var within = new Option<TimeSpan>("--within")
+        {
+            Description = "How long the nodes may take until they use new files.",
+            HelpName = "time",
+            CustomParser = Durations.Parse,
+            DefaultValueFactory = _ => TimeSpan.FromMinutes(3),
+        };
+        var command = new Command("rotate", description) { exec, within };
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                async context =>
+                {
+                    var parsed = context.Parsed;
+                    if (globals.EndpointsOf(parsed, terminal) is not { } nodes)
+                    {
+                        return ExitCodes.Usage;
+                    }
+
+                    var options = globals.ClientOptions(parsed, terminal, nodes);
+                    var failure = await run(
+                        new Rotation(context, options, parsed.GetRequiredValue(exec), parsed.GetValue(within))
+                    );
+                    return failure?.Report(terminal, context.Json) ?? ExitCodes.Ok;
+                }
+            )
+        );
+        return command;
+    }
+
+    /// <summary>Finds the members. One that is down would miss a step and be locked out, so all must respond.</summary>
+    internal async Task<Dictionary<string, NodeReport>> ExamineAsync(RaftClusterClient client)
+    {
+        // A placeholder has no node, and so no files.
+        var listed = await client.Members.ListAsync(context.Cancellation);
+        _members = [.. listed.Members.Where(member => member.Url is not null)];
+        var reports = new Dictionary<string, NodeReport>();
+        foreach (var member in _members)
+        {
+            reports[member.Id] = await ReportOfAsync(client, member);
+        }
+
+        return reports;
+    }
+
+    internal Task<NodeReport> ReportOfAsync(RaftClusterClient client, ListedMember member) =>
+        client.GetNodeReportAsync(member.Url!, context.Timeout, context.Cancellation);
+
+    /// <summary>Runs one step.</summary>
+    /// <param name="goal">What holds for a member afterwards, as in "accepts the new token".</param>
+    /// <param name="write">Writes a member's files into a folder.</param>
+    /// <param name="holds">Asks a member whether the goal holds.</param>
+    /// <returns>Why it has stopped; null if it is done.</returns>
+    internal async Task<Failure?> StepAsync(
+        string goal,
+        Action<ListedMember, string> write,
+        Func<ListedMember, Task<bool>> holds
+    )
+    {
+        foreach (var member in _members)
+        {
+            if (!await HoldsAsync(member) && await InstallAsync(member, write) is { } ending)
+            {
+                return Stopped(ExitCodes.Local, $"the command for {member.Id} {ending}");
+            }
+        }
+
+        var startedAt = context.Terminal.Time.GetTimestamp();
+        foreach (var member in _members)
+        {
+            while (!await HoldsAsync(member))
+            {
+                if (context.Terminal.Time.GetElapsedTime(startedAt) > within)
+                {
+                    return Stopped(
+                        ExitCodes.Unavailable,
+                        $"{member.Id} does not show within {Durations.Short(within)} that it {goal}: "
+                            + "check that --exec replaces the files that it reads, and see its log"
+                    );
+                }
+
+                await Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
+            }
+        }
+
+        await SayAsync("step", $"every node {goal}");
+        return null;
+
+        async Task<bool> HoldsAsync(ListedMember member)
+        {
+            try
+            {
+                return await holds(member);
+            }
+            catch (RaftClusterException)
+            {
+                return false;
+            }
+        }
+    }
+
+    internal Task SayAsync(string name, string words) =>
+        context.Terminal.Out.WriteLineAsync(
+            context.Json ? JsonSerializer.Serialize(new RestartLine(name), CliJson.Readable.RestartLine) : words
+        );
+
+    /// <summary>The failure of a run that has changed nothing.</summary>
+    internal static Failure Refusal(string message) => new(ExitCodes.Usage, "usage", message, Hint: null);
+
+    private static Failure Stopped(int exitCode, string message) =>
+        new(exitCode, "rotation-stopped", message, "The cluster works as before. Repeat the command to go on.", Outcome.Unknown);
+
+    private async Task<string?> InstallAsync(ListedMember member, Action<ListedMember, string> write)
+    {
+        // Only its owner can enter such a folder.
+        var folder = Directory.CreateTempSubdirectory("raftctl-");
+        try
+        {
+            write(member, folder.FullName);
+            return await Shell.RunAsync(
+                context,
+                exec.Replace("{files}", folder.FullName, StringComparison.Ordinal),
+                member
+            );
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using System.Diagnostics;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Runs the operator's <c>--exec</c> command for one member.</summary>
+internal static class Shell
+{
+    /// <summary>Fills in <c>{node}</c> and <c>{host}</c>, and sends the command's output to standard error.</summary>
+    /// <returns>Null if it has succeeded. Otherwise its exit code and last line, as the end of a sentence.</returns>
+    internal static async Task<string?> RunAsync(CommandContext context, string command, ListedMember member)
+    {
+        command = command
+            .Replace("{node}", member.Id, StringComparison.Ordinal)
+            .Replace("{host}", member.Url!.Host, StringComparison.Ordinal);
+        string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", command] : ["/bin/sh", "-c", command];
+        using var process = Process.Start(
+            new ProcessStartInfo(shell[0], shell[1..])
+            {
+                UseShellExecute = false,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            }
+        )!;
+        var lastLines = await Task.WhenAll(
+            RelayAsync(context, process.StandardError),
+            RelayAsync(context, process.StandardOutput)
+        );
+        await process.WaitForExitAsync(context.Cancellation);
+        var lastLine = Array.Find(lastLines, line => line.Length > 0);
+        return process.ExitCode == 0
+            ? null
+            : $"ended with exit code {process.ExitCode}{(lastLine is null ? "" : $": {lastLine}")}";
+    }
+
+    private static async Task<string> RelayAsync(CommandContext context, StreamReader from)
+    {
+        var last = "";
+        while (await from.ReadLineAsync(context.Cancellation) is { } line)
+        {
+            await context.Terminal.Error.WriteLineAsync(line);
+            last = line.Trim();
+        }
+
+        return last;
+    }
+}
