@@ -38,7 +38,11 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
         {
             random.NextBytes(noise);
             var value = $$"""{"v":"{{Convert.ToBase64String(noise)}}"}""";
-            _ = await InsistAsync("PUT", $"/v1/tables/{(row % 2 == 0 ? "orders" : $"day{day}")}/rows/{day}-{row}", value);
+            _ = await InsistAsync(
+                "PUT",
+                $"/v1/tables/{(row % 2 == 0 ? "orders" : $"day{day}")}/rows/{day}-{row}",
+                value
+            );
             if (row % 5 == 0)
             {
                 _ = await InsistAsync("PUT", $"/v1/tables/carts/rows/{day}-{row}", value);
@@ -51,14 +55,19 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
         _ = await InsistAsync("PUT", $"/v1/tokens/guest-{day}", """{"role":"read","ttl":"1h"}""");
         _ = await InsistAsync("DELETE", $"/v1/tables/orders/rows?prefix={day - 1}-");
         _ = await InsistAsync("DELETE", $"/v1/tables/day{day - 1}");
-        while (await InsistAsync("POST", $"{Subscription}/take?most=100") is var batch && EventsOf(batch) is [_, ..] ids)
+        while (
+            await InsistAsync("POST", $"{Subscription}/take?most=100") is var batch && EventsOf(batch) is [_, ..] ids
+        )
         {
             var claim = batch.GetProperty("claim").GetRawText();
             _ = await InsistAsync("POST", $"{Subscription}/settle", $$"""{"claim":{{claim}},"done":[{{ids}}]}""");
         }
 
         static string EventsOf(JsonElement batch) =>
-            string.Join(',', batch.GetProperty("events").EnumerateArray().Select(e => e.GetProperty("id").GetRawText()));
+            string.Join(
+                ',',
+                batch.GetProperty("events").EnumerateArray().Select(e => e.GetProperty("id").GetRawText())
+            );
     }
 
     /// <summary>Repeats a request until it succeeds, or until a delete finds nothing.</summary>

@@ -51,7 +51,9 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
         var days = (int)(options.Time / _day);
         if (days < MinDays || options.Nodes < 3)
         {
-            throw new HarnessException($"it needs three nodes, and a --time of {(MinDays * _day).TotalMinutes}m or more");
+            throw new HarnessException(
+                $"it needs three nodes, and a --time of {(MinDays * _day).TotalMinutes}m or more"
+            );
         }
 
         Rotate(day: 0);
@@ -86,7 +88,10 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
         Growth[] all = [_memory, _handles, _threads, _files, _bytes, _archived, _start];
         console.WriteLine($"{days} days; the medians of each third:");
         Array.ForEach(all, growth => console.WriteLine($"  {growth}"));
-        return [.. all.Select(growth => growth.Check()).Append(await CheckArchiveAsync(program, load)).OfType<Violation>()];
+        return
+        [
+            .. all.Select(growth => growth.Check()).Append(await CheckArchiveAsync(program, load)).OfType<Violation>(),
+        ];
     }
 
     private static string TokenOf(int day) => $"the-administrators-token-of-day-{day}";
@@ -137,7 +142,9 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
     }
 
     private Task SetClocksAsync(NodeGroup group, double days) =>
-        Task.WhenAll(group.Nodes.Select(node => NodeShim.SetClockAsync(options.Folder, node.Id, TimeSpan.FromDays(days))));
+        Task.WhenAll(
+            group.Nodes.Select(node => NodeShim.SetClockAsync(options.Folder, node.Id, TimeSpan.FromDays(days)))
+        );
 
     private async Task RestartAsync(NodeProcess node, bool isClean)
     {

@@ -58,5 +58,28 @@ services:
       RAFT_PEER: ${N3}:7001
       RAFT_JOIN: https://${N1}:8001
     volumes: ['n3:/data', 'backups:/backups', './secrets/n3:/secrets:ro,z']
+  # These run only after './init-cluster node' has added them.
+  n4:
+    <<: *node
+    profiles: [n4]
+    environment:
+      <<: *options
+      RAFT_NODE: n4
+      RAFT_LISTEN: ${N4-}
+      RAFT_HTTP: https://${N4-}:8001
+      RAFT_PEER: ${N4-}:7001
+      RAFT_JOIN: https://${N1}:8001
+    volumes: ['n4:/data', 'backups:/backups', './secrets/n4:/secrets:ro,z']
+  n5:
+    <<: *node
+    profiles: [n5]
+    environment:
+      <<: *options
+      RAFT_NODE: n5
+      RAFT_LISTEN: ${N5-}
+      RAFT_HTTP: https://${N5-}:8001
+      RAFT_PEER: ${N5-}:7001
+      RAFT_JOIN: https://${N2}:8001
+    volumes: ['n5:/data', 'backups:/backups', './secrets/n5:/secrets:ro,z']
 
-volumes: { n1: {}, n2: {}, n3: {}, backups: {} }
+volumes: { n1: {}, n2: {}, n3: {}, n4: {}, n5: {}, backups: {} }

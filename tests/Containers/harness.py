@@ -64,11 +64,16 @@ class Client:
     """Talks to the cluster that the shell's variables name, as raftctl would."""
 
     def __init__(self, shell):
-        self.hosts = [url.removeprefix("https://") for url in shell.variables["RAFT_ENDPOINTS"].split(",")]
-        self.tls = ssl.create_default_context(cafile=shell.variables["RAFT_CA"])
-        self.token = Path(shell.variables["RAFT_TOKEN_FILE"]).read_text().strip()
+        self.shell = shell
         self.acknowledged = []
         self.revision = 0
+        self.read_settings()
+
+    def read_settings(self):
+        variables = self.shell.variables
+        self.hosts = [url.removeprefix("https://") for url in variables["RAFT_ENDPOINTS"].split(",")]
+        self.tls = ssl.create_default_context(cafile=variables["RAFT_CA"])
+        self.token = Path(variables["RAFT_TOKEN_FILE"]).read_text().strip()
 
     def send(self, host, method, path, body=None, anonymous=False):
         """Returns the status and the body. The status is 0 if no response came."""

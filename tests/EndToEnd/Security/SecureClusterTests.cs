@@ -238,7 +238,17 @@ public sealed class SecureClusterTests : IAsyncLifetime
 
         async Task RotateAsync(int code, string what, string exec, params string[] more) =>
             Assert.True(
-                code == await prompt.RunAsync([what, "rotate", "--ca", authority, "--timeout=4m", "--exec", exec, .. more]),
+                code
+                    == await prompt.RunAsync([
+                        what,
+                        "rotate",
+                        "--ca",
+                        authority,
+                        "--timeout=4m",
+                        "--exec",
+                        exec,
+                        .. more,
+                    ]),
                 prompt.Error
             );
     }

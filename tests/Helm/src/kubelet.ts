@@ -17,7 +17,7 @@ export const image = { repository: 'localhost/raftcluster-node', tag: 'test', pu
 const podman = join(root, '.ci/podman')
 const nodeSlots = [0, 1, 2, 3, 4]
 const jobSlot = 5
-const addressOf = (slot: number) => `10.244.0.${10 + slot}`
+export const addressOf = (slot: number) => `10.244.0.${10 + slot}`
 const podOf = (slot: number) => `helm-test-${slot}`
 const ip = (command: string) => run('ip', command.split(' '))
 
@@ -66,6 +66,16 @@ export class Kubelet {
   async stop(...ordinals: number[]): Promise<void> {
     const running = ordinals.filter(ordinal => this.containers.delete(ordinal))
     if (running.length > 0) await run(podman, ['stop', '--time=45', ...running.map(slot => `${podOf(slot)}-node`)])
+  }
+
+  /** Gives running pods the secrets as they are now. */
+  async refresh(...ordinals: number[]): Promise<void> {
+    const { volumes, securityContext } = (await this.release.statefulSet()).spec.template.spec
+    for (const ordinal of ordinals) {
+      for (const volume of volumes.filter(volume => volume.secret)) {
+        await this.mount(`raftcluster-${ordinal}`, volume, securityContext.fsGroup)
+      }
+    }
   }
 
   /** Waits until these nodes pass all three probes. */

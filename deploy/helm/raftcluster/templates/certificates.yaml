@@ -40,7 +40,10 @@ spec:
     {{- $authority = dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) }}
   {{- end }}
   {{- $issued := genSignedCert $name $addresses $hosts 1825 $ca }}
-  {{- $data = dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $ca.Cert) }}
+  {{- /* While the CA is being replaced, the nodes must go on trusting both. */}}
+  {{- $trusted := dig "data" "ca.crt" "" $stored | b64dec }}
+  {{- $trusted = contains (trim $ca.Cert) $trusted | ternary $trusted $ca.Cert }}
+  {{- $data = dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $trusted) }}
 {{- end -}}
 # The nodes' certificate. It stays after an uninstall, as the volumes do.
 apiVersion: v1

@@ -74,7 +74,10 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         );
         if (failure is null && !finishes)
         {
-            await rotation.SayAsync("begun", $"give {AuthorityFile} to every client, and then repeat this with --finish");
+            await rotation.SayAsync(
+                "begun",
+                $"give {AuthorityFile} to every client, and then repeat this with --finish"
+            );
         }
 
         if (failure is not null || !finishes)
@@ -97,7 +100,10 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         if (failure is null)
         {
             await File.WriteAllTextAsync(AuthorityFile, onlyNext, CancellationToken.None);
-            await rotation.SayAsync("done", $"done: give {AuthorityFile} to every client, so that it rejects the old CA");
+            await rotation.SayAsync(
+                "done",
+                $"done: give {AuthorityFile} to every client, so that it rejects the old CA"
+            );
         }
 
         return failure;

@@ -146,7 +146,13 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     internal static Failure Refusal(string message) => new(ExitCodes.Usage, "usage", message, Hint: null);
 
     private static Failure Stopped(int exitCode, string message) =>
-        new(exitCode, "rotation-stopped", message, "The cluster works as before. Repeat the command to go on.", Outcome.Unknown);
+        new(
+            exitCode,
+            "rotation-stopped",
+            message,
+            "The cluster works as before. Repeat the command to go on.",
+            Outcome.Unknown
+        );
 
     private async Task<string?> InstallAsync(ListedMember member, Action<ListedMember, string> write)
     {

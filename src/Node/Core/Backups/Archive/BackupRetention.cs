@@ -75,7 +75,10 @@ internal static class BackupRetention
         var (oldest, count) = (made, 1);
         foreach (var full in files.TakeWhile(file => file.Name != made.Name).Where(file => file.IsFull).Reverse())
         {
-            if (count < schedule.Keep && (oldest.CreatedAt - full.CreatedAt).TotalSeconds >= SecondsBetweenFull(schedule))
+            if (
+                count < schedule.Keep
+                && (oldest.CreatedAt - full.CreatedAt).TotalSeconds >= SecondsBetweenFull(schedule)
+            )
             {
                 (oldest, count) = (full, count + 1);
             }

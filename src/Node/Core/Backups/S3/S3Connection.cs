@@ -260,7 +260,9 @@ internal sealed class S3Connection : IDisposable
         var wanted = context.SecurityTokenServiceClientContextData;
         var source =
             wanted.Action == SecurityTokenServiceClientContext.ActionContext.AssumeRoleAWSCredentials
-                ? (DefaultAWSCredentialsIdentityResolver.GetCredentials() as AssumeRoleAWSCredentials)?.SourceCredentials
+                ? (
+                    DefaultAWSCredentialsIdentityResolver.GetCredentials() as AssumeRoleAWSCredentials
+                )?.SourceCredentials
                 : null;
 
         // The SDK does not say which role of a chain it wants, so that would ask for the same client for ever.

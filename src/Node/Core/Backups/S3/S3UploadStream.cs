@@ -180,16 +180,17 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
             await connection
                 .SendAsync(
                     $"{target}",
-                    (client, stop) => client.InitiateMultipartUploadAsync(
-                        new InitiateMultipartUploadRequest
-                        {
-                            BucketName = target.Bucket,
-                            Key = target.Key,
-                            ServerSideEncryptionMethod = Encryption,
-                            ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
-                        },
-                        stop
-                    ),
+                    (client, stop) =>
+                        client.InitiateMultipartUploadAsync(
+                            new InitiateMultipartUploadRequest
+                            {
+                                BucketName = target.Bucket,
+                                Key = target.Key,
+                                ServerSideEncryptionMethod = Encryption,
+                                ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
+                            },
+                            stop
+                        ),
                     token
                 )
                 .ConfigureAwait(false)

@@ -181,7 +181,16 @@ public sealed class OldArchiveTests : IAsyncLifetime
             days =>
                 store.AddressOf(
                     Owner.History,
-                    new ArchivedFile("", "", gone, BackupHeader.Full, DateTimeOffset.UtcNow.AddDays(-days), null, 0, 0).Name
+                    new ArchivedFile(
+                        "",
+                        "",
+                        gone,
+                        BackupHeader.Full,
+                        DateTimeOffset.UtcNow.AddDays(-days),
+                        null,
+                        0,
+                        0
+                    ).Name
                 ) + BackupFormat.Unfinished
         );
         Array.ForEach(paths, path => File.Create(path).Dispose());
