@@ -111,6 +111,8 @@ internal sealed class CommandContext(
                 context.Nodes = nodes;
                 var options = await OptionsAsync(context, globals);
                 using var client = new RaftClusterClient(tune?.Invoke(options) ?? options);
+                var file = context.Parsed.GetValue(globals.SessionFile) ?? terminal.Environment("RAFT_SESSION_FILE");
+                using var session = string.IsNullOrEmpty(file) ? null : new SessionFile(file, client, terminal);
                 return await action(context, client);
             }
         );

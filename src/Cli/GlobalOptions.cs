@@ -60,6 +60,15 @@ internal sealed class GlobalOptions
             Recursive = true,
         };
 
+    internal Option<string?> SessionFile { get; } =
+        new("--session-file")
+        {
+            Description =
+                "The file that keeps a session between commands, also across sites. Default: RAFT_SESSION_FILE.",
+            HelpName = "file",
+            Recursive = true,
+        };
+
     internal Option<bool> Json { get; } =
         new("--json") { Description = "Prints JSON, for programs.", Recursive = true };
 

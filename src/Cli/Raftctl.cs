@@ -58,6 +58,7 @@ internal static class Raftctl
             globals.Authorities,
             globals.Certificate,
             globals.Key,
+            globals.SessionFile,
             globals.Json,
             globals.Timeout,
             UpCommand.Create(terminal, globals),

@@ -38,6 +38,9 @@ public sealed record ReadOptions
     /// </summary>
     public bool? Sloppy { get; init; }
 
+    /// <summary>The session that the read belongs to; null for the client's own.</summary>
+    public ClientSession? Session { get; init; }
+
     internal static ReadOptions Default { get; } = new();
 }
 
@@ -116,6 +119,9 @@ public sealed record WriteOptions
     /// a table that makes such keys. Nodes before 0.4.0 reject that.
     /// </summary>
     public bool IsImport { get; init; }
+
+    /// <summary>The session that the write belongs to; null for the client's own.</summary>
+    public ClientSession? Session { get; init; }
 
     internal static WriteOptions Default { get; } = new();
 }

@@ -85,8 +85,10 @@ public partial class RaftClusterClient : IDisposable
 
     /// <summary>
     /// The newest session token. Pass it to another client, and that client's reads with
-    /// <see cref="Consistency.Session"/> see everything this one has seen. After a restore the client starts a new
-    /// session automatically, but a token that was set here is rejected until a write succeeds or null is set.
+    /// <see cref="Consistency.Session"/> see everything this one has seen. At a linked site its other reads and its
+    /// writes of shared tables wait for that too, except for local reads. After a restore the client starts a new
+    /// session automatically, but a token that was set here is rejected until a write succeeds or null is set. A
+    /// program that serves many users gives each a <see cref="ClientSession"/> instead.
     /// </summary>
     public virtual string? SessionToken
     {

@@ -100,7 +100,11 @@ public abstract record Proposal
     /// <param name="Index">Its entry's index.</param>
     /// <param name="Term">Its entry's term.</param>
     /// <param name="OnEveryVoter">False if <see cref="Durability.All"/> was requested and not reached in time.</param>
-    public sealed record Done(Outcome Outcome, long Index, long Term, bool OnEveryVoter = true) : Proposal;
+    public sealed record Done(Outcome Outcome, long Index, long Term, bool OnEveryVoter = true) : Proposal
+    {
+        /// <summary>For a forwarded proposal: what the leader had applied when it responded, if it has said so.</summary>
+        public LeaderMark? Leader { get; set; }
+    }
 
     /// <summary>On the leader's disk and being replicated (<see cref="Durability.Leader"/> only).</summary>
     /// <param name="Index">Its entry's index, unless the entry is lost.</param>
@@ -132,3 +136,8 @@ public abstract record Proposal
     /// <param name="Why">Why there is no result, in a few words.</param>
     public sealed record Unknown(string Why) : Proposal;
 }
+
+/// <summary>What a follower needs for the session token of a revision that it has not applied yet.</summary>
+/// <param name="SharedRevision">A revision after which the leader has changed nothing that other sites need.</param>
+/// <param name="Time">The time of the leader's log.</param>
+public readonly record struct LeaderMark(long SharedRevision, long Time);

@@ -28,7 +28,10 @@ export class RaftCluster {
     this.kv = new KeyValues(this.dispatcher)
   }
 
-  /** The session token. Give it to another client, whose `session` reads then see what this one has seen. */
+  /**
+   * The session token. Give it to another client, whose `session` reads then see what this one has seen. At a linked
+   * site its other reads and its writes of shared tables wait for that too, except for `local` reads.
+   */
   get session(): string | undefined {
     return this.dispatcher.session.token
   }

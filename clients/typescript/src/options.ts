@@ -1,4 +1,5 @@
 import { type Call, randomId, segment } from './calls/call.js'
+import type { Session } from './calls/session.js'
 
 /** How fresh a read is. `session` sees everything that this client has written or read. */
 export type Consistency = 'linearizable' | 'session' | 'bounded' | 'local'
@@ -14,6 +15,8 @@ export interface ReadOptions extends CallOptions {
   consistency?: Consistency
   /** With `bounded`: how stale the response may be, in milliseconds. */
   maxStaleness?: number
+  /** The session that the read belongs to. By default it is the client's own. */
+  session?: Session
 }
 
 /** A grant of a lock. A `Lock` is one. */
@@ -30,19 +33,25 @@ export interface WriteOptions extends CallOptions {
   /** The write happens only while this grant lasts. */
   lock?: Fence
   durability?: 'quorum' | 'all' | 'leader'
+  /** The session that the write belongs to. By default it is the client's own. */
+  session?: Session
 }
 
 export const duration = (milliseconds: number | undefined) =>
   milliseconds === undefined ? undefined : `${Math.ceil(milliseconds)}ms`
 
+const mayBeShared = (path: string) => /^\/v1\/(tables\/|txn|batch|conflicts)/.test(path)
+
 export function read(path: string, options: ReadOptions, query?: Call['query']): Call {
-  const { timeout, signal, consistency, maxStaleness } = options
+  const { timeout, signal, consistency, maxStaleness, session } = options
   const headers = { 'Raft-Consistency': consistency, 'Raft-Max-Staleness': duration(maxStaleness) }
-  return { method: 'GET', path, query, headers, timeout, signal, followsSession: consistency === 'session' }
+  const followsSession = consistency === 'session'
+  const waitsForSites = consistency !== 'local' && mayBeShared(path)
+  return { method: 'GET', path, query, headers, timeout, signal, session, followsSession, waitsForSites }
 }
 
 export function write(method: string, path: string, options: WriteOptions, rest: Partial<Call> = {}): Call {
-  const { timeout, signal, idempotencyKey, lock, durability } = options
+  const { timeout, signal, idempotencyKey, lock, durability, session } = options
   const headers = {
     'Idempotency-Key': idempotencyKey ?? randomId(),
     'Raft-Durability': durability,
@@ -50,5 +59,6 @@ export function write(method: string, path: string, options: WriteOptions, rest:
     'Raft-Session': lock?.session,
     ...rest.headers,
   }
-  return { method, path, timeout, signal, hasCallersKey: idempotencyKey !== undefined, ...rest, headers }
+  const hasCallersKey = idempotencyKey !== undefined
+  return { method, path, timeout, signal, session, waitsForSites: mayBeShared(path), hasCallersKey, ...rest, headers }
 }

@@ -30,6 +30,12 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether <see cref="Session"/> is the client's own session, which is reset after a restore.</summary>
     internal bool FollowsSession { get; init; }
 
+    /// <summary>Whether the call gives up <see cref="Session"/> if a node rejects it, and goes on without.</summary>
+    internal bool MayDropSession { get; init; }
+
+    /// <summary>Takes the response's token; null for the client's own session.</summary>
+    internal SessionTracker? Tracker { get; init; }
+
     /// <summary>Whether <see cref="Session"/> comes from a fence, which a restore invalidates.</summary>
     internal bool IsFenced { get; init; }
 

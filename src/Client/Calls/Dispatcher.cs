@@ -90,7 +90,7 @@ internal sealed class Dispatcher(
         var pauses = 0;
 
         // Only some writes can be items of a batch, and a call that blocks its thread is always sent on its own.
-        var isUnbatched = call.BatchItem is null || BlockingCalls.IsEnabled;
+        var isUnbatched = call.BatchItem is null || call.Tracker is not null || BlockingCalls.IsEnabled;
         // A transfer that makes progress may continue past the default timeout, but normally not past an explicit one.
         var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
 
@@ -132,6 +132,13 @@ internal sealed class Dispatcher(
             if (call.FollowsSession && TryResetSession(call.Session, attempt))
             {
                 call = call with { Session = session.Token, FollowsSession = false };
+                continue;
+            }
+
+            if (call.MayDropSession && attempt is Attempt.Responded reply && SessionTracker.IsRejected(reply.Problem))
+            {
+                (call.Tracker ?? session).Forget(call.Session);
+                call = call with { Session = null, MayDropSession = false };
                 continue;
             }
 
@@ -368,10 +375,11 @@ internal sealed class Dispatcher(
     {
         if (attempt is Attempt.Responded response)
         {
-            session.Observe(
+            (call.Tracker ?? session).Observe(
                 response.Headers.Session,
                 response.Headers.Revision,
-                call.AdvancesSession && (int)response.Status < 400
+                call.AdvancesSession && ((int)response.Status < 400 || response.Problem?.Code is "absent"),
+                SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
             _selector.LearnLeader(

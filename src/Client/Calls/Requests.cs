@@ -16,6 +16,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         DangerousDisablePathAndQueryCanonicalization = true,
     };
 
+    private static readonly string[] _ofTables = ["/v1/tables/", "/v1/txn", "/v1/conflicts"];
+
     internal TimeSpan Timeout => Timeouts.Of(options.Patience);
 
     internal bool ThrowsOnRejection(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
@@ -30,6 +32,11 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         // Linearizable is the node's default, so it is sent only if this read asks for it. The header would override
         // the read quorum of a table without a leader.
         var isNodeDefault = read.Consistency is null && consistency is Consistency.Linearizable;
+        var isSessionRead = consistency is Consistency.Session;
+        var waitsForSites = consistency is not Consistency.Local && read.Revision is null;
+        var token = isSessionRead
+            ? (read.Session?.Tracker ?? session).Token
+            : (waitsForSites ? TokenOfOtherSites(read.Session, target) : null);
         return new Call(HttpMethod.Get, target)
         {
             Name = name,
@@ -39,11 +46,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", BooleanText(read.Sloppy))
             ),
-            // Only a session read sends the client's session token. A session or linearizable response is at least as
-            // new as all that this client has seen, so it advances that token.
-            Session = consistency is Consistency.Session ? session.Token : null,
-            FollowsSession = consistency is Consistency.Session,
+            Session = token,
+            Tracker = read.Session?.Tracker,
+            FollowsSession = isSessionRead && read.Session is null,
+            MayDropSession = token is not null && (!isSessionRead || read.Session is not null),
             PrefersLeader = consistency is Consistency.Linearizable,
+            // Such a response is at least as new as all that this client has seen at its site.
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
             Timeout = read.Patience,
         };
@@ -54,6 +62,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     {
         var headers = WriteHeaders(name, write);
         var grantSession = GrantSessionOf(write);
+        var ofOtherSites = TokenOfOtherSites(write.Session, target);
 
         // RepeatsAfter is set if an earlier call, that long ago, may have made this same write. This call is then a
         // retry from its first attempt on, and is dated back to that call.
@@ -64,7 +73,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             Body = body,
             ContentType = HeaderText.OrNone(write.ContentType, "The content type"),
             Headers = [.. headers],
-            Session = grantSession,
+            // A node rejects a fence beside the token of another site, so that needs the grant's token before it.
+            Session = grantSession is not null
+                ? SessionTracker.WithOtherSites(grantSession, ofOtherSites)
+                : (write.Fences.IsDefaultOrEmpty ? ofOtherSites : null),
+            Tracker = write.Session?.Tracker,
+            MayDropSession = ofOtherSites is not null && write.Fences.IsDefaultOrEmpty,
             IsFenced = grantSession is not null,
             PrefersLeader = true,
             AdvancesSession = true,
@@ -129,6 +143,15 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         }
 
         return null;
+    }
+
+    /// <summary>The token for a call that may be about a shared table, if its session may have been elsewhere.</summary>
+    private string? TokenOfOtherSites(ClientSession? specified, string target)
+    {
+        var token = specified is null ? session.TokenOfOtherSites : specified.Tracker.TokenOfSites;
+        return token is not null && Array.Exists(_ofTables, root => target.StartsWith(root, StringComparison.Ordinal))
+            ? token
+            : null;
     }
 
     private long TimestampAgo(TimeSpan age) =>

@@ -33,7 +33,12 @@ internal static class RowUpdate
             );
         }
 
-        var fresh = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
+        var fresh = new ReadOptions
+        {
+            Consistency = Consistency.Linearizable,
+            Patience = options.Patience,
+            Session = options.Session,
+        };
         for (var pauses = 0; ; pauses++)
         {
             var read = (await get(key, fresh, cancellationToken)).Row;

@@ -9,7 +9,7 @@ namespace RaftCluster.Client;
 /// <remarks>
 /// A token says how much the client has seen, so that a session read is served only by a node that has at least that.
 /// It is valid in one history of one cluster. A restore starts another history, whose revisions can't be compared with
-/// the old ones. A token's first characters name its history.
+/// the old ones. A token's first characters name its history. The tokens of sites stand in a row, the latest first.
 /// </remarks>
 internal sealed class SessionTracker
 {
@@ -25,14 +25,76 @@ internal sealed class SessionTracker
     /// </summary>
     private const int MarkedHistoryLength = 17;
 
+    private const int SiteTokenLength = 92;
+    private const int MaxSites = 8;
+
+    /// <summary>The characters of a site's token that name the site, also across restores.</summary>
+    private static readonly Range _site = 40..52;
+
     private volatile TokenState? _current;
+    private volatile bool _wasAdopted;
 
     /// <summary>The newest token; null for none. Setting it adopts the session of another client.</summary>
     internal string? Token
     {
         get => _current?.Token;
         // The revision of a token from another client is unknown.
-        set => _current = value is null ? null : new TokenState(value, Revision: null);
+        set =>
+            (_current, _wasAdopted) = (value is null ? null : new TokenState(value, Revision: null), value is not null);
+    }
+
+    /// <summary>
+    /// The token, if it was adopted and may name another site; otherwise null. Calls other than session reads need only
+    /// that one, because the leader has all that its own site has acknowledged.
+    /// </summary>
+    internal string? TokenOfOtherSites =>
+        _wasAdopted
+        && _current is { } held
+        && IsOfSites(held.Token)
+        && (held.Revision is null || held.Token.Length > SiteTokenLength)
+            ? held.Token
+            : null;
+
+    /// <summary>The token, if a site has issued it; otherwise null.</summary>
+    internal string? TokenOfSites => Token is { } token && IsOfSites(token) ? token : null;
+
+    /// <summary>Whether two sites have issued two tokens.</summary>
+    internal static bool AreOfTwoSites(string one, string other) =>
+        IsOfSites(one) && IsOfSites(other) && !one.AsSpan()[_site].SequenceEqual(other.AsSpan()[_site]);
+
+    /// <summary>
+    /// Adds to a token what another one says of other sites. A response repeats only what its request has sent, which
+    /// is nothing or no newer than <paramref name="held"/>.
+    /// </summary>
+    internal static string WithOtherSites(string token, string? held)
+    {
+        if (held is null || !IsOfSites(token) || !IsOfSites(held))
+        {
+            return token;
+        }
+
+        if (held.Length == SiteTokenLength && !AreOfTwoSites(token, held))
+        {
+            return token;
+        }
+
+        var all = token[..SiteTokenLength] + held + token[SiteTokenLength..];
+        return string.Concat(
+            Enumerable
+                .Range(0, all.Length / SiteTokenLength)
+                .Select(at => all.Substring(at * SiteTokenLength, SiteTokenLength))
+                .DistinctBy(static one => one[_site])
+                .Take(MaxSites)
+        );
+    }
+
+    /// <summary>Gives up a token that a node has rejected, unless another has replaced it meanwhile.</summary>
+    internal void Forget(string? rejected)
+    {
+        if (_current is { } held && held.Token == rejected)
+        {
+            Interlocked.CompareExchange(ref _current, null, held);
+        }
     }
 
     /// <summary>
@@ -64,12 +126,14 @@ internal sealed class SessionTracker
         while (true)
         {
             var current = _current;
-            if (current is not null && (current.Token == token || !Supersedes(current)))
+            var isKnown = current?.Token == token && (current.Revision is not null || !advances);
+            if (current is not null && (isKnown || !Supersedes(current)))
             {
                 return;
             }
 
-            if (Interlocked.CompareExchange(ref _current, new TokenState(token, revision), current) == current)
+            var next = new TokenState(rejects ? token : WithOtherSites(token, current?.Token), revision);
+            if (Interlocked.CompareExchange(ref _current, next, current) == current)
             {
                 return;
             }
@@ -78,9 +142,13 @@ internal sealed class SessionTracker
         // The token of another history always wins. A token that was set by the caller has no revision to compare with.
         bool Supersedes(TokenState held) =>
             held.Revision is { } heldRevision
-                ? revision >= heldRevision || IsOtherHistory(token, held.Token, length)
+                ? revision >= heldRevision
+                    || IsOtherHistory(token, held.Token, length)
+                    || AreOfTwoSites(token, held.Token)
                 : advances;
     }
+
+    private static bool IsOfSites(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
 
     /// <summary>
     /// Whether two tokens differ in their first <paramref name="length"/> characters. A token that is too short to name

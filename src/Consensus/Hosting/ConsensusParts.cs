@@ -150,7 +150,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             storage.FirstWrite,
             time
         );
-        _service = new PeerService(options, core, receiver, Report, Replicas, time);
+        _service = new PeerService(options, core, receiver, Report, Replicas, rows, time);
         Server = new PeerServer(identity, core.Callers, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>
         {

@@ -374,7 +374,8 @@ internal sealed partial class PeerServer(
 
             case (PeerChannel.Proposals, FrameKind.Propose):
                 return ForwardingFrames.ProposeReply(
-                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false)
+                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false),
+                    handler.Mark
                 );
 
             case (PeerChannel.CopyWrites or PeerChannel.CopyReads or PeerChannel.CopyComparisons, FrameKind.Copies):

@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
@@ -16,9 +17,19 @@ internal sealed class PeerService(
     SnapshotReceiver receiver,
     StatusReport report,
     VoterReplicas replicas,
+    IStateMachine rows,
     TimeProvider time
 ) : IPeerHandler
 {
+    LeaderMark IPeerHandler.Mark
+    {
+        get
+        {
+            var changed = rows.SiteRevisions;
+            return new LeaderMark(Math.Max(changed.Opened, changed.Shared), rows.Applied.Time);
+        }
+    }
+
     ValueTask<AppendReply> IPeerHandler.AppendAsync(
         string leader,
         AppendRequest request,

@@ -113,7 +113,8 @@ internal static class ForwardingFrames
 
     /// <summary>Builds the reply frame for some batches.</summary>
     /// <param name="responses">For each batch, the outcomes of its transactions; null when it was not accepted.</param>
-    public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> responses)
+    /// <param name="leader">What the leader has applied; null to leave it out.</param>
+    public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> responses, LeaderMark? leader = null)
     {
         using var frame = new MemoryStream(256);
         using var writer = new BinaryWriter(frame, Encoding.UTF8);
@@ -132,6 +133,13 @@ internal static class ForwardingFrames
                     Write(writer, new Proposal.Unknown("its response did not fit beside those of other requests"));
                 }
             }
+        }
+
+        // Nodes of earlier protocols ignore what follows the responses.
+        if (leader is { } mark)
+        {
+            writer.Write(mark.SharedRevision);
+            writer.Write(mark.Time);
         }
 
         var bytes = frame.ToArray();
@@ -166,6 +174,15 @@ internal static class ForwardingFrames
             }
 
             responses[at] = batch;
+        }
+
+        LeaderMark? leader = reader.Remaining > 0 ? new LeaderMark(reader.Int64(), reader.Int64()) : null;
+        foreach (var batch in responses)
+        {
+            foreach (var response in batch ?? [])
+            {
+                (response as Proposal.Done)?.Leader = leader;
+            }
         }
 
         return responses;

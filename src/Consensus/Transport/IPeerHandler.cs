@@ -47,6 +47,9 @@ internal interface IPeerHandler
     /// </returns>
     ValueTask<Proposal[]?[]> ProposeAsync(ProposalBatch[] batches, CancellationToken token);
 
+    /// <summary>What this node has applied, for the response to proposals.</summary>
+    LeaderMark Mark { get; }
+
     /// <summary>Handles a request from another replica of the tables without a leader.</summary>
     /// <exception cref="InvalidDataException">This node has no replica, or the request is invalid.</exception>
     ValueTask<byte[]> HandleReplicaRequestAsync(

@@ -18,6 +18,9 @@ internal class CallerOptions
     /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
     public SessionToken Session { get; set; }
 
+    /// <summary>What that token says of other sites; null for nothing.</summary>
+    public OtherSites? OtherSites { get; set; }
+
     /// <summary>Whether <see cref="SessionCheck"/> has yet to find out if the token belongs to this history.</summary>
     public bool IsSessionUndecided { get; set; }
 

@@ -28,6 +28,7 @@ internal static class HeaderNames
     // Headers of responses.
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";
+    public const string Covers = "Raft-Covers";
 
     /// <summary>The revision of a deleted or expired row's tombstone, in a table without a leader.</summary>
     public const string Tombstone = "Raft-Tombstone";

@@ -22,7 +22,11 @@ internal class NodeServices
 {
     private readonly List<object> _featureServices = [];
 
-    public NodeServices() => Session = new NodeSession(this);
+    public NodeServices()
+    {
+        Session = new NodeSession(this);
+        SiteWaits = new SiteWaits(this);
+    }
 
     /// <summary>The session of all clients that have no session tokens.</summary>
     public NodeSession Session { get; }
@@ -34,6 +38,10 @@ internal class NodeServices
 
     /// <summary>Identifies this cluster's history in session tokens and page tokens.</summary>
     public required SessionHistory SessionHistory { get; init; }
+
+    public SessionTokens Sessions => field ??= new SessionTokens(this);
+
+    public SiteWaits SiteWaits { get; }
 
     public required IConsensus Consensus { get; init; }
 

@@ -92,11 +92,17 @@ internal abstract class RequestContext : IRowMeter
     /// <summary>Whether the response's data was confirmed to be the newest, so that its staleness is zero.</summary>
     public bool IsFresh { get; set; }
 
+    /// <summary>What the response covers, if that is less than the request asked for; otherwise null.</summary>
+    public string? Covers { get; set; }
+
     /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
     public bool AwaitsLocalApply { get; set; }
 
     /// <summary>The term in which the leader applied the transactions that this node forwarded; 0 for none.</summary>
     public long AppliedInTerm { get; set; }
+
+    /// <summary>What the leader had applied when it responded to those transactions; null if that is unknown.</summary>
+    public LeaderMark? LeaderMark { get; set; }
 
     /// <summary>The node whose response was relayed; null for none.</summary>
     public string? ForwardedTo { get; set; }

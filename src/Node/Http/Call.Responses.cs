@@ -22,8 +22,13 @@ internal sealed partial class Call
     public void SetHeaders(int status, long revision)
     {
         Response.StatusCode = status;
-        var seen = _options?.Session ?? SessionTokenFromHeader();
-        api.Headers.Set(Response.Headers, api.SessionHistory.At(revision, AppliedInTerm), seen, IsFresh);
+        var (seen, others) = _options is null ? SessionOfRejected() : (_options.Session, _options.OtherSites);
+        api.Headers.Set(Response.Headers, api.Sessions.At(revision, AppliedInTerm, LeaderMark), seen, others, IsFresh);
+        if (Covers is not null && status is < StatusCodes.Status400BadRequest or StatusCodes.Status404NotFound)
+        {
+            Response.Headers[HeaderNames.Covers] = Covers;
+        }
+
         SetCostHeader();
         if (IsReplayed)
         {
@@ -32,10 +37,10 @@ internal sealed partial class Call
     }
 
     /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
-    private SessionToken SessionTokenFromHeader() =>
-        SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
-        && api.SessionHistory.Check(token) is null
-            ? token
+    private (SessionToken Own, OtherSites? Others) SessionOfRejected() =>
+        Request.Headers[HeaderNames.Session] is [{ } text]
+        && api.Sessions.Read(HeaderNames.Session, text, out var own, out var others) is null
+            ? (own, others)
             : default;
 
     /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
@@ -82,7 +87,7 @@ internal sealed partial class Call
         headers.CacheControl = "no-store";
         if (problem.RestartsSession)
         {
-            headers[HeaderNames.Session] = api.SessionHistory.At(api.Store.Applied.Revision).ToRestartString();
+            headers[HeaderNames.Session] = api.Sessions.At(api.Store.Applied.Revision).ToRestartString();
         }
 
         if (problem.Context is { } context)

@@ -168,7 +168,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         RequestOptions? options = null;
         var problem =
             QueryParameters.Read(target.Query, out _query)
-            ?? RequestOptions.Read(Request.Headers, _query, api.SessionHistory, api.Options.Wait, out options);
+            ?? RequestOptions.Read(Request.Headers, _query, api, out options);
         if (problem is not null || options is null)
         {
             return problem;

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Leaderless;
 
@@ -55,6 +56,11 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     /// <summary>Whether its responses have no end, as feeds and sockets. Their duration is not measured.</summary>
     public bool IsEndless { get; init; }
+
+    /// <summary>
+    /// Whether its requests continue what a client began at one site. The token of another site is then rejected.
+    /// </summary>
+    public bool StaysAtSite { get; init; }
 
     private static int _routeCount;
 
@@ -219,8 +225,50 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     {
         var problem =
             call.ReadOptions() ?? RejectReplicaOptions(call) ?? AdmitConditionalWrite(call) ?? ReserveIfLongLived(call);
-        return problem is not null ? call.RejectAsync(problem) : Verbs[call.Verb].Handler(call);
+        if (problem is not null)
+        {
+            return call.RejectAsync(problem);
+        }
+
+        var isOfTable = call.TableText.Length > 0;
+        if (IsRowRequest && isOfTable && Coverage.AsksForAllWrites(call))
+        {
+            var mayGoToHome = call.IsWrite || call.KeyText.Length > 0;
+            call.Covers = Coverage.Of(call, TableOf(call), mayGoToHome);
+        }
+
+        return call.Options.OtherSites is null ? Verbs[call.Verb].Handler(call) : ServeFromOtherSiteAsync(call);
     }
+
+    // A route that finds its tables in the body or in a parameter waits for other sites by itself.
+    private ValueTask ServeFromOtherSiteAsync(Call call)
+    {
+        var verb = Verbs[call.Verb];
+        var staysAtSite =
+            StaysAtSite || verb.Kind == RequestKind.Exempt || !call.Options.Fences.IsEmpty || call.Query.Has("rev");
+        if (
+            staysAtSite
+            && SiteWaits.RejectIfJustArrived(call, "a revision, lease, lock, device or document") is { } moved
+        )
+        {
+            return call.RejectAsync(moved);
+        }
+
+        return call.TableText.Length > 0 && call.Api.SiteWaits.IsNeeded(call, TableOf(call))
+            ? WaitAndServeAsync(call, verb.Handler)
+            : verb.Handler(call);
+    }
+
+    private static async ValueTask WaitAndServeAsync(Call call, Handler handler) =>
+        await (
+            await call.Api.SiteWaits.WaitAsync(call, [TableOf(call)]) is { } late
+                ? call.RejectAsync(late)
+                : handler(call)
+        );
+
+    // The handler rejects a name that is not valid.
+    private static string TableOf(Call call) =>
+        TablePath.Read(call, out var table) is null ? table : TableNames.KeyValue;
 
     // A write with If-Match or If-None-Match compares a row, so the caller's limit on reads applies too.
     private Problem? AdmitConditionalWrite(Call call) =>

@@ -231,7 +231,11 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
             NewestSession = () => store.Seen.TokenIn(history),
         };
         var response = await client.SendForReplicaAsync(call, cancellation);
-        if (response.Headers is { Session: { } token, Revision: { } revision })
+        // A linked site serves some reads with this history's token. Its own token would hide that the cursors are not its.
+        if (
+            response.Headers is { Session: { } token, Revision: { } revision }
+            && !SessionTracker.AreOfTwoSites(token, store.Seen.TokenIn(history))
+        )
         {
             await store.ObserveAsync(history, token, revision, cancellation);
         }

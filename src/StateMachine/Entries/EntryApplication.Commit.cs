@@ -40,7 +40,7 @@ internal sealed partial class EntryApplication
         {
             BeginRevisionOnce(position, ref hasRevision);
             Write(row, overlay.Revision);
-            UpdateDerivedState(row);
+            UpdateDerivedState(row, overlay.Revision);
         }
 
         if (cleared is { } removed)

@@ -22,6 +22,9 @@ internal sealed partial class EntryApplication
     // Counts the changes to the layouts of placed tables.
     private long _placementChanges;
 
+    private long _sharedRevision;
+    private long _linksRevision;
+
     /// <summary>
     /// Counts the changes to the definitions and layouts of tables without a leader. The store watches it to tell when
     /// cached definitions are outdated.
@@ -45,6 +48,10 @@ internal sealed partial class EntryApplication
 
     /// <summary>The leases that the last entry created or ended, in order.</summary>
     public IReadOnlyList<LeaseEvent> LeaseEvents => _leaseEvents;
+
+    /// <summary>The last changes that concern other sites, in a store that was opened at a revision.</summary>
+    public SiteRevisions SiteRevisionsSince(long opened) =>
+        new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)));
 
     private void LoadDerivedState(IRowChanges rows)
     {
@@ -76,11 +83,16 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>Updates the in-memory state that is derived from system tables.</summary>
-    private void UpdateDerivedState(OverlayRow row)
+    private void UpdateDerivedState(OverlayRow row, long revision)
     {
         if (!SystemTables.IsSystem(row.Id.Table))
         {
             return;
+        }
+
+        if (SiteRevisions.IsShared(row.Id.Table, row.Id.Key))
+        {
+            Volatile.Write(ref _sharedRevision, revision);
         }
 
         switch (Encoding.UTF8.GetString(row.Id.Table))
@@ -91,6 +103,7 @@ internal sealed partial class EntryApplication
             case SystemTables.Tables:
                 _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                Volatile.Write(ref _linksRevision, revision);
                 break;
             case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
                 TokenChanges++;
@@ -100,6 +113,7 @@ internal sealed partial class EntryApplication
                 break;
             case SystemTables.Sites:
                 _shared.OnSiteChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                Volatile.Write(ref _linksRevision, revision);
                 break;
             case SystemTables.Conflicts:
                 // The change is 1 for a new row, -1 for a removed one, and otherwise 0.

@@ -70,6 +70,9 @@ public interface IStateMachine : IDisposable
     /// </summary>
     bool HasHomes => false;
 
+    /// <summary>When it last changed what concerns other sites. Safe from any thread.</summary>
+    SiteRevisions SiteRevisions => new(Applied.Revision, Applied.Revision, Applied.Revision);
+
     /// <summary>How many conflicts the rows of shared tables have. Safe from any thread.</summary>
     ConflictCounts Conflicts => ConflictCounts.None;
 

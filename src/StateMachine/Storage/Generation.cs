@@ -54,6 +54,8 @@ internal sealed class Generation : IDisposable
     /// <summary>Applies the transactions of an entry.</summary>
     public EntryApplication Application { get; }
 
+    public Sites.SiteRevisions SiteRevisions => Application.SiteRevisionsSince(Start.Revision);
+
     /// <summary>The memory of the entry that is being applied.</summary>
     public EntryMemory Memory { get; }
 

@@ -85,6 +85,9 @@ public sealed partial class RowStore : IStateMachine
     public bool HasHomes => Volatile.Read(ref _generation).Application.HasHomes;
 
     /// <inheritdoc/>
+    public SiteRevisions SiteRevisions => Volatile.Read(ref _generation).SiteRevisions;
+
+    /// <inheritdoc/>
     public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;
 
     /// <summary>Called on the applying thread after <see cref="DefinitionsVersion"/> has increased.</summary>

@@ -96,6 +96,25 @@ public sealed class ForwardingFramesTests
             });
 
     [Fact]
+    public void Leaders_mark_comes_with_each_applied_proposal()
+    {
+        var mark = new LeaderMark(SharedRevision: 7, Time: 9);
+        var frame = ForwardingFrames.ProposeReply(
+            [
+                [new Proposal.Done(new Outcome.KeyReused(8), 3, 1)],
+            ],
+            mark
+        );
+
+        var read = ForwardingFrames.ReadProposeReply(
+            frame.AsMemory(Frame.HeadLength),
+            [new ProposalBatch(new ReadOnlyMemory<byte>[1], default)]
+        );
+
+        Assert.Equal(mark, Assert.IsType<Proposal.Done>(Assert.Single(read[0]!)).Leader);
+    }
+
+    [Fact]
     public void Long_answers_that_do_not_fit_into_the_frame_become_unknown()
     {
         var row = new Row(new byte[1], new byte[4 << 20], null, 1, 1, 1);

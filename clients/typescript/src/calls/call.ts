@@ -1,6 +1,7 @@
 import { RaftClusterError } from '../errors.js'
 import type { Problem } from '../schemas.js'
 import type { Owner } from './owner.js'
+import type { Session } from './session.js'
 
 export type Query = Record<string, string | number | boolean | readonly string[] | undefined>
 
@@ -22,6 +23,10 @@ export interface Call {
   owner?: Owner
   /** It sends the client's session token, and takes the new one of a restored cluster. */
   followsSession?: boolean
+  /** It sends the token if that may name another site, and goes on without it if a node rejects it. */
+  waitsForSites?: boolean
+  /** By default it is the client's own. */
+  session?: Session
   /** Another call may have used its idempotency key. */
   hasCallersKey?: boolean
   /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */

@@ -6,7 +6,7 @@ import { hedged } from './hedge.js'
 import { Nodes } from './nodes.js'
 import { OtherUser, Owner } from './owner.js'
 import { isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
-import { Session } from './session.js'
+import { Session, withOtherSites } from './session.js'
 import { type ClientStatus, Status } from './status.js'
 import { backoff, now, sleep, within } from './time.js'
 import { type CurrentToken, SignedOut, type TokenProvider, Tokens } from './tokens.js'
@@ -84,22 +84,32 @@ export class Dispatcher {
     let rejected: string | undefined
     let hasAskedForNewer = false
     const owner = call.owner ?? new Owner(this.tokens)
+    const session = call.session ?? this.session
     for (let failed = 0; ;) {
       const token = await this.#token(call, owner, rejected, deadline, failures)
-      const [node, session, sentAt] = [this.nodes.current, this.session.token, now()]
+      const [node, held, sentAt] = [this.nodes.current, session.token, now()]
+      const ofOtherSites = call.waitsForSites ? session.tokenOfOtherSites(!call.session) : undefined
+      const grant = call.headers?.['Raft-Session']
+
+      // A node rejects a fence beside the token of another site, so that needs the grant's token before it.
+      const isFenced = grant !== undefined || call.headers?.['Raft-Fence'] !== undefined
+      const sendsSession = call.followsSession === true || (ofOtherSites !== undefined && !isFenced)
       const headers = headersOf(call, {
         Authorization: token && `Bearer ${token}`,
-        'Raft-Session': call.followsSession ? session : undefined,
+        'Raft-Session': sendsSession ? held : undefined,
         // The node times out before the client does, so that its reason arrives.
         'Raft-Wait': call.waits ? undefined : `${Math.ceil(Math.min((deadline - sentAt) * 0.8, MAXIMUM_WAIT))}ms`,
         'Idempotency-Repeat': repeatOf(call, failures.isOpen ? sentAt - startedAt : undefined),
       })
+      if (grant) headers.set('Raft-Session', withOtherSites(grant, ofOtherSites))
 
       // Each attempt may take longer than the one before, so that a slow response arrives too.
       const idleTimeout = FIRST_IDLE_TIMEOUT + (call.waits ?? sentAt - startedAt)
       const attempt = await this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
-      if (reply) this.#observe(call, node, reply, session)
+      const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
+      if (isSessionRejected && session.token === held) session.token = undefined
+      if (reply) this.#observe(call, node, reply, held)
       if (reply && isSuccess(reply)) {
         const obstacle = reply.stream ? undefined : await within(owner.findObstacle(), deadline - now(), call.signal)
         if (obstacle?.cause instanceof SignedOut) throw failures.withheld(obstacle.cause)
@@ -123,7 +133,7 @@ export class Dispatcher {
         const newer = await within(this.tokens.getNewer(token, lacksKey(reply)), (deadline - now()) / 2, call.signal)
         if (newer !== undefined && newer !== token) continue
       }
-      if (call.followsSession && isOtherHistory(reply?.problem) && this.session.token !== session) continue
+      if (isSessionRejected && session.token !== held) continue
       if (reply && !isRetryable(call, reply)) throw failures.rejected(reply)
 
       // Each node counts a caller's limit for itself. A client that moved on would evade it.
@@ -193,13 +203,12 @@ export class Dispatcher {
 
     this.tokens.clock.observe(reply.headers)
     if (reply.status !== 401 && (reply.status < 500 || reply.status === 507)) this.status.set('online')
-    if (call.followsSession && isOtherHistory(reply.problem) && this.session.token === sent) {
-      this.session.token = undefined
-    }
     const consistency = call.headers?.['Raft-Consistency']
     const isReadOfRows = !call.waits && consistency !== 'local' && consistency !== 'bounded'
-    const isFresh = isSuccess(reply) && isReadOfRows && !reply.headers.has('Raft-Replayed')
-    this.session.observe(reply.headers, isFresh && this.session.token === sent)
+    const isResult = isSuccess(reply) || reply.problem?.code === 'absent'
+    const isFresh = isResult && isReadOfRows && !reply.headers.has('Raft-Replayed')
+    const session = call.session ?? this.session
+    session.observe(reply.headers, isFresh && session.token === sent)
   }
 }
 

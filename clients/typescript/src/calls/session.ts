@@ -1,22 +1,66 @@
 /** A session token begins with its format, the cluster's id and a mark, which change with a restore. */
 const HISTORY_LENGTH = 17
 
-/** The newest session token. Responses arrive in any order, so their revisions decide. */
+/** A session that has been at several sites has their tokens in a row, the latest first. */
+const SITE_TOKEN_LENGTH = 92
+const MAXIMUM_SITES = 8
+
+const isOfSites = (token: string | undefined): token is string => !!token && token.length % SITE_TOKEN_LENGTH === 0
+const siteOf = (token: string) => token.slice(40, 52)
+
+/** Adds to a token what `held` says of other sites. A response repeats only what its request has sent. */
+export function withOtherSites(token: string, held: string | undefined): string {
+  if (!isOfSites(token) || !isOfSites(held)) return token
+  const all = token.slice(0, SITE_TOKEN_LENGTH) + held + token.slice(SITE_TOKEN_LENGTH)
+  const bySite = new Map<string, string>()
+  for (let at = 0; at < all.length && bySite.size < MAXIMUM_SITES; at += SITE_TOKEN_LENGTH) {
+    const one = all.slice(at, at + SITE_TOKEN_LENGTH)
+    if (!bySite.has(siteOf(one))) bySite.set(siteOf(one), one)
+  }
+  return [...bySite.values()].join('')
+}
+
+/**
+ * The session of one user, for a program that serves many with one client. Pass it as the option `session`, to the
+ * client of any linked site. Those calls then see all that the session has written and read.
+ */
 export class Session {
   #token: string | undefined
   #revision: number | undefined
+  #wasAdopted = false
 
+  /** @param token An earlier `token`, as from a cookie. If a cluster rejects it, the session starts again. */
+  constructor(token?: string) {
+    this.token = token
+  }
+
+  /** The newest token. A cookie or a URL takes it unescaped. */
   get token(): string | undefined {
     return this.#token
   }
 
   /** Takes a token from another client, whose revision is unknown here. */
   set token(token: string | undefined) {
-    this.#token = token
+    this.#token = token && /^[\w-]+$/.test(token.trim()) ? token.trim() : undefined
     this.#revision = undefined
+    this.#wasAdopted = this.#token !== undefined
   }
 
-  /** @param isFresh Whether the response is at least as new as any token that the client had before. */
+  /**
+   * The token, if it may name another site. A client's own session does so only once it has adopted one.
+   * @internal
+   */
+  tokenOfOtherSites(isClientsOwn: boolean): string | undefined {
+    if (!isOfSites(this.#token)) return undefined
+    const hasTravelled = this.#wasAdopted && (this.#revision === undefined || this.#token.length > SITE_TOKEN_LENGTH)
+    return hasTravelled || !isClientsOwn ? this.#token : undefined
+  }
+
+  /**
+   * Responses arrive in any order, so their revisions decide.
+   * @param isFresh Whether the response is at least as new as any token that the client had before.
+   * @internal
+   */
   observe(headers: Headers, isFresh: boolean): void {
     const token = headers.get('Raft-Session')
     if (!token) return
@@ -24,9 +68,10 @@ export class Session {
 
     // The token of an empty node lacks the mark.
     const isOtherHistory = revision > 0 && !this.#token?.startsWith(token.slice(0, HISTORY_LENGTH))
-    const isNewer = this.#revision === undefined ? isFresh : revision >= this.#revision || isOtherHistory
+    const isOtherSite = isOfSites(token) && isOfSites(this.#token) && siteOf(token) !== siteOf(this.#token)
+    const isNewer = this.#revision === undefined ? isFresh : revision >= this.#revision || isOtherHistory || isOtherSite
     if (this.#token !== undefined && !isNewer) return
-    this.#token = token
+    this.#token = withOtherSites(token, this.#token)
     this.#revision = revision
   }
 }

@@ -1,7 +1,7 @@
 // The rules of retries, against scripted nodes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RaftCluster } from 'raftcluster'
+import { RaftCluster, Session } from 'raftcluster'
 
 const ok = (body = {}, headers = {}) => () => Response.json(body, { headers })
 const problem = (status, code, more = {}, headers = {}) => () =>
@@ -149,6 +149,29 @@ test('a session never goes back, and starts again after a restore', async () => 
   await client.kv.get('k', { consistency: 'local' })
   await client.kv.get('k', { consistency: 'session' })
   assert.deepEqual(each('raft-session').slice(2), [at('A', 9), at('B', 2)].map(headers => headers['Raft-Session']))
+})
+
+const tokenOf = (site, revision) => `${revision}`.padEnd(92, site)
+const atSite = (site, revision, others = '') =>
+  ok({}, { 'Raft-Session': tokenOf(site, revision) + others, 'Raft-Revision': revision })
+
+test('an adopted token outlasts calls that do not send it, and goes with those of tables', async () => {
+  const fromEu = tokenOf('e', 90)
+  const { client, each } = scripted([atSite('u', 3), atSite('u', 4, fromEu), atSite('u', 4)])
+  client.session = fromEu
+  await client.kv.put('k', 'v')
+  await client.table('orders').put('7', {})
+  await client.table('orders').get('7', { consistency: 'local' })
+  assert.deepEqual(each('raft-session'), [undefined, tokenOf('u', 3) + fromEu, undefined])
+  assert.equal(client.session, tokenOf('u', 4) + fromEu)
+})
+
+test('the session of a user stays apart, and starts again if its token is rejected', async () => {
+  const { client, each } = scripted([problem(400, 'malformed', { field: 'Raft-Session' }), atSite('u', 3)])
+  const session = new Session(tokenOf('x', 1))
+  await client.table('orders').put('7', {}, { session })
+  assert.deepEqual(each('raft-session'), [tokenOf('x', 1), undefined])
+  assert.deepEqual([session.token, client.session], [tokenOf('u', 3), undefined])
 })
 
 test('a feed resumes its rows after its token has expired', async () => {

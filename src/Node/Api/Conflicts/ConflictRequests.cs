@@ -29,6 +29,12 @@ internal static class ConflictRequests
             return;
         }
 
+        if (await request.Node.SiteWaits.WaitAsync(request, [name]) is { } late)
+        {
+            await request.RejectAsync(late);
+            return;
+        }
+
         var table = RequestRouter.Find(request.Node, name);
         if (CheckTable(request, name, table) is not null)
         {

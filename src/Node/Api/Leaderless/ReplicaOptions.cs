@@ -130,14 +130,20 @@ internal sealed class ReplicaOptions(string first)
         return null;
     }
 
+    /// <summary>The most replicas that any row of a table has.</summary>
+    public static int ReplicasOf(RequestContext request, Table table)
+    {
+        var node = request.Node.Leaderless!;
+        return Partitions.IsPlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
+    }
+
     /// <summary>
     /// Returns the quorum size for a strict request: a majority, or null (use the table's default) if that default is
     /// already at least a majority.
     /// </summary>
     private static int? AtLeastMajority(RequestContext request, Table table, int? tableDefault)
     {
-        var node = request.Node.Leaderless!;
-        var replicas = Partitions.IsPlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
+        var replicas = ReplicasOf(request, table);
         // All is a marker, not a count. A table without a default (null) uses a majority anyway, and null compares as
         // false.
         var isBelowMajority = tableDefault != RowOptions.All && tableDefault <= replicas / 2;

@@ -42,7 +42,9 @@ internal static partial class ReplicaRowRequests
         {
             Meter = request,
         };
-        var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, metered, deadline.Token);
+        var outcome = OverlappingRead.AppliesTo(request)
+            ? await OverlappingRead.RowAsync(request, table, key, metered, deadline)
+            : await request.Node.Leaderless!.Rows.ReadAsync(table, key, metered, deadline.Token);
         if (outcome is not RowOutcome.Found found)
         {
             await request.RespondAsync(new Result.Rejected(ReplicaRejections.Of(outcome)));

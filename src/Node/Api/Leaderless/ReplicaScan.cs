@@ -65,12 +65,16 @@ internal sealed class ReplicaScan(
 
         // Rest is the key range that is left: after the previous page, or at first after the client's token.
         var remaining = _page?.Rest ?? query.Rest;
-        (_page, var rejection) = await request.Node.Leaderless!.Pages.ReadAsync(
+        var pages = request.Node.Leaderless!.Pages;
+        (_page, var rejection) = await OverlappingRead.RunAsync(
+            request,
             table,
-            remaining,
-            query.Descending,
             options,
-            deadline.Token
+            (quorum, stop) => pages.ReadAsync(table, remaining, query.Descending, quorum, stop),
+            static read => read.Refusal,
+            // The headers are sent with the first page, so later ones must keep what they have promised.
+            mayWeaken: _page is null || request.Covers is not null,
+            deadline
         );
         request.ChargeRows(rejection is null ? BytesOf(_page!) : 0, rewritten: 0);
         return rejection is null ? null : ReplicaRejections.Of(rejection);

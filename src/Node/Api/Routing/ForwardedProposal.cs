@@ -67,6 +67,7 @@ internal abstract class ForwardedProposal
         foreach (var response in responses)
         {
             request.AppliedInTerm = Math.Max(request.AppliedInTerm, (response as Proposal.Done)?.Term ?? 0);
+            request.LeaderMark ??= (response as Proposal.Done)?.Leader;
         }
 
         await RespondAsync(request, responses);

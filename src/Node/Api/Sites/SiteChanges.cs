@@ -29,6 +29,12 @@ internal sealed class SiteChanges(
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(15);
 
+    /// <summary>
+    /// How soon a page without changes follows a revision that sessions may wait for, such as one that came from the
+    /// requesting site. Each such page costs that site a log entry.
+    /// </summary>
+    private static readonly TimeSpan _awaitedDelay = TimeSpan.FromMilliseconds(100);
+
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>The newest page format that both sites know.</summary>
@@ -75,8 +81,10 @@ internal sealed class SiteChanges(
     public async ValueTask FollowAsync(long from)
     {
         using var deadline = request.StartDeadline();
+        using var awaited = new CancellationTokenSource(Timeout.InfiniteTimeSpan, request.Node.Time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(
             deadline.Token,
+            awaited.Token,
             request.Aborted,
             request.Node.Health.Ending
         );
@@ -88,6 +96,7 @@ internal sealed class SiteChanges(
         // before the first requested revision, by which the requesting site notices a rollback of this one.
         var hasPassedWrite = false;
         var markBeforeFirst = (LinkPosition?)null;
+        var isAwaited = false;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
@@ -111,9 +120,16 @@ internal sealed class SiteChanges(
 
             if (isLastPoll || IsWorthSending(page, builder))
             {
-                page = page with { Head = page.Head with { Moved = hasPassedWrite, Before = markBeforeFirst } };
+                var head = page.Head with { Moved = hasPassedWrite, Before = markBeforeFirst };
+                page = page with { Head = head with { IsAwaited = isAwaited || head.IsAwaited } };
                 await (builder.HasMoreChunks ? RespondInChunksAsync(page, builder) : RespondAsync(page));
                 return;
+            }
+
+            if (page.Head.IsAwaited && !isAwaited)
+            {
+                isAwaited = true;
+                awaited.CancelAfter(_awaitedDelay);
             }
 
             var hasSkippedRevisions = page.Head.Next > from;

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Core.Consistency;
 /// change. It is base64url over
 /// <code>
 /// format:u8 (1 or 2), cluster id:u64, epoch:u32, revision:i64, parts, check:48 bits
-/// part = kind:u8, by kind: 1 timeline:u64
+/// part = kind:u8, by kind: 1 timeline:u64; 2 lineage:u64, site id:u64, revision:i64, time:i64
 /// </code>
 /// all big-endian; the check is the upper part of XxHash3 over what stands before it. It notices damage, not malice.
 /// Our clients tell two histories apart by the first 12 or 17 characters, so anything new must be a part.
@@ -26,19 +26,34 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     private const byte Format = 1;
     private const byte FormatOfRestarts = 2;
     private const byte TimelinePart = 1;
+    private const byte SitePart = 2;
     private const int PartsOffset = 1 + 8 + 4 + 8;
     private const int TimelinePartLength = 1 + 8;
     private const int ChecksumLength = 6;
-    private const int MaxLength = PartsOffset + TimelinePartLength + ChecksumLength;
+    private const int SitePartOffset = PartsOffset + TimelinePartLength;
+    private const int MaxLength = SitePartOffset + 1 + (4 * 8) + ChecksumLength;
+    private const int TextLengthWithTimeline = (SitePartOffset + ChecksumLength) / 3 * 4;
 
     /// <summary>The length of a token without parts, in characters.</summary>
     public const int TextLength = (PartsOffset + ChecksumLength) / 3 * 4;
+
+    /// <summary>
+    /// The length of a site's token, in characters. A session that has been at several sites has their tokens in a row.
+    /// </summary>
+    public const int SiteTextLength = MaxLength / 3 * 4;
+
+    /// <summary>What other sites wait for; the default if the cluster is no site.</summary>
+    public SitePosition Site { get; init; }
 
     /// <summary>The history that the token belongs to.</summary>
     public History History => new(ClusterId, Epoch);
 
     /// <summary>Its revision, with the timeline.</summary>
     public TimelinePosition Position => new(Timeline, Revision);
+
+    // A site's token has both parts even without a timeline, so that all have one length.
+    private int Length =>
+        Site.Lineage != 0 ? MaxLength : (Timeline != 0 ? SitePartOffset : PartsOffset) + ChecksumLength;
 
     /// <summary>Parses a token. It accepts only the exact text that this type writes, with a valid checksum.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out SessionToken token)
@@ -48,7 +63,7 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
 
         // The decoder would skip white space and padding, so those are rejected first.
         if (
-            text.Length is not (TextLength or MaxLength / 3 * 4)
+            text.Length is not (TextLength or TextLengthWithTimeline or SiteTextLength)
             || text.ContainsAny(" \t\r\n=")
             || !Base64Url.IsValid(text)
             || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
@@ -65,13 +80,20 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[13..]);
         var parts = content[PartsOffset..];
         var timeline = parts is [TimelinePart, .. var id] ? BinaryPrimitives.ReadUInt64BigEndian(id) : 0;
+        var site = parts is [TimelinePart, _, _, _, _, _, _, _, _, SitePart, .. var fields]
+            ? ReadSite(fields)
+            : default;
         var isWhole = check[..ChecksumLength].SequenceEqual(bytes[content.Length..length]);
-        if (!isWhole || epoch < 1 || revision < 0 || (timeline == 0 && !parts.IsEmpty))
+        var read = new SessionToken(BinaryPrimitives.ReadUInt64BigEndian(bytes[1..]), epoch, revision, timeline)
+        {
+            Site = site,
+        };
+        if (!isWhole || epoch < 1 || revision < 0 || read.Length != length)
         {
             return false;
         }
 
-        token = new SessionToken(BinaryPrimitives.ReadUInt64BigEndian(bytes[1..]), epoch, revision, timeline);
+        token = read;
         return true;
     }
 
@@ -84,17 +106,35 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     /// </summary>
     public string ToRestartString() => ToText(FormatOfRestarts);
 
+    private static SitePosition ReadSite(ReadOnlySpan<byte> fields) =>
+        new(
+            BinaryPrimitives.ReadUInt64BigEndian(fields),
+            BinaryPrimitives.ReadUInt64BigEndian(fields[8..]),
+            BinaryPrimitives.ReadInt64BigEndian(fields[16..]),
+            BinaryPrimitives.ReadInt64BigEndian(fields[24..])
+        );
+
     private string ToText(byte format)
     {
-        Span<byte> bytes = stackalloc byte[Timeline == 0 ? MaxLength - TimelinePartLength : MaxLength];
+        Span<byte> bytes = stackalloc byte[Length];
         bytes[0] = format;
         BinaryPrimitives.WriteUInt64BigEndian(bytes[1..], ClusterId);
         BinaryPrimitives.WriteInt32BigEndian(bytes[9..], Epoch);
         BinaryPrimitives.WriteInt64BigEndian(bytes[13..], Revision);
-        if (Timeline != 0)
+        if (Timeline != 0 || Site.Lineage != 0)
         {
             bytes[PartsOffset] = TimelinePart;
             BinaryPrimitives.WriteUInt64BigEndian(bytes[(PartsOffset + 1)..], Timeline);
+        }
+
+        if (Site.Lineage != 0)
+        {
+            bytes[SitePartOffset] = SitePart;
+            var fields = bytes[(SitePartOffset + 1)..];
+            BinaryPrimitives.WriteUInt64BigEndian(fields, Site.Lineage);
+            BinaryPrimitives.WriteUInt64BigEndian(fields[8..], Site.Id);
+            BinaryPrimitives.WriteInt64BigEndian(fields[16..], Site.Revision);
+            BinaryPrimitives.WriteInt64BigEndian(fields[24..], Site.Time);
         }
 
         Span<byte> check = stackalloc byte[8];

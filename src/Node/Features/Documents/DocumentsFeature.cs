@@ -22,6 +22,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         RightToRead = Permissions.Read,
         CheckScope = EarlyRejection.CheckTable,
         IsEndless = true,
+        StaysAtSite = true,
     };
 
     private readonly CancellationTokenSource _stop = new();

@@ -29,6 +29,12 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            if (problem is null && call.Options.OtherSites is not null)
+            {
+                var tables = items.SelectMany(static item => item.Input.Tables()).Select(static named => named.Table);
+                problem = await call.Api.SiteWaits.WaitAsync(call, tables.Distinct());
+            }
+
             // The caller's JWT may have expired while the body arrived. It may still write then, but gets no rows.
             if (problem is null && Array.Exists(items, static item => item.Input.HasReads))
             {

@@ -241,7 +241,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         if (Sessions?.Store.Applied.Revision is { } applied && applied > _sessionRevision)
         {
             _sessionRevision = applied;
-            var token = Sessions.SessionHistory.At(applied);
+            var token = Sessions.Sessions.At(applied);
             WriteFramedNotice(
                 "session",
                 id: null,

@@ -22,8 +22,35 @@ internal static class ReadChanges
             return call.RejectAsync(problem!);
         }
 
-        return call.Options.IsSessionUndecided ? SettleSessionAsync(call, query) : CheckLastEventAsync(call, query);
+        if (call.Options.OtherSites is not null)
+        {
+            return WaitForOtherSitesAsync(call, query);
+        }
+
+        return SettleIfUndecidedAsync(call, query);
     }
+
+    private static async ValueTask WaitForOtherSitesAsync(Call call, FeedQuery query)
+    {
+        var api = call.Api;
+        var problem = query.Check(call, out _);
+        if (query.From > 0 || query.ResumeAt is not null)
+        {
+            // A feed that continues gets the other sites' changes when they arrive.
+            problem = SiteWaits.RejectIfJustArrived(call, "the position of a feed") ?? problem;
+        }
+        else if (problem is null)
+        {
+            var tables = query.Filter.TableName is { } table ? [table] : api.Sessions.Progress.SharedTables;
+            var wait = call.Options.Wait > TimeSpan.Zero ? call.Options.Wait : api.Options.Wait;
+            problem = await api.SiteWaits.WaitAsync(call, tables, wait);
+        }
+
+        await (problem is null ? SettleIfUndecidedAsync(call, query) : call.RejectAsync(problem));
+    }
+
+    private static ValueTask SettleIfUndecidedAsync(Call call, FeedQuery query) =>
+        call.Options.IsSessionUndecided ? SettleSessionAsync(call, query) : CheckLastEventAsync(call, query);
 
     private static async ValueTask SettleSessionAsync(Call call, FeedQuery query)
     {

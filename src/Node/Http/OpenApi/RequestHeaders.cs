@@ -27,7 +27,9 @@ internal static class RequestHeaders
         Text,
         "The token of the last response. With Raft-Consistency: session the node waits until it "
             + "has applied what the session saw; without a token such a read is served at once. A "
-            + "malformed token, or one of another cluster or epoch, is 400 on every request."
+            + "request for a shared table first waits for what the session saw at linked sites, unless it is a "
+            + "local read. A malformed token, or one of an unrelated cluster or another epoch, is 400 on every "
+            + "request. So is that of another site beside a revision, a fence, or the renewal of a lease."
     );
 
     public static readonly Parameter MaxStaleness = Option(
@@ -48,7 +50,8 @@ internal static class RequestHeaders
         HeaderNames.Fallback,
         Words("leader", "fail").Default("leader"),
         "What a node does when it can't catch up in time: forward the read to the leader (after waiting "
-            + "for half of the timeout, at most a second), or return 503 not-caught-up."
+            + "for half of the timeout, at most a second), or return 503 not-caught-up. In a table without a "
+            + "leader, fail makes a session or bounded read return 503 if too few replicas respond."
     );
 
     public static readonly Parameter Durability = Option(

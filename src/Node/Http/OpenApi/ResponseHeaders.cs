@@ -16,7 +16,8 @@ internal static class ResponseHeaders
         Header.Common(
             HeaderNames.Session,
             Text,
-            "A token for the newest revision that this session has seen: never older than the one that was sent."
+            "A token for the newest revision that this session has seen at each site: never older than the one "
+                + "that was sent. It has at most 736 letters, digits, - and _."
         ),
         Header.Common(
             HeaderNames.Revision,
@@ -32,6 +33,12 @@ internal static class ResponseHeaders
             Amount,
             "How far behind the leader the response is at most, in milliseconds: 0 for "
                 + "linearizable reads and for writes; absent while nothing is known."
+        ),
+        Header.Common(
+            HeaderNames.Covers,
+            Words(Coverage.ThisSite, Coverage.SomeReplicas),
+            "Present if the response covers less than Raft-Consistency or Raft-Site asked for. this-site: a shared "
+                + "table may lack other sites' writes. some-replicas: the replicas that have responded may lack a write."
         ),
     ];
 

@@ -17,16 +17,16 @@ internal sealed class RequestOptions : CallerOptions
     /// <summary>The maximum timeout of a request.</summary>
     public static readonly TimeSpan MaxWait = TimeSpan.FromHours(1);
 
-    private readonly SessionHistory _history;
+    private readonly NodeServices _node;
 
     // One bit for each RequestOption that a header has specified. A query parameter sets the bit only for the options
     // whose presence matters later: consistency, maximum staleness and durability.
     private uint _specified;
 
-    private RequestOptions(SessionHistory history, TimeSpan wait)
+    private RequestOptions(NodeServices node)
     {
-        _history = history;
-        Wait = wait;
+        _node = node;
+        Wait = node.Options.Wait;
     }
 
     /// <summary>
@@ -41,19 +41,17 @@ internal sealed class RequestOptions : CallerOptions
     /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
     /// <param name="headers">The request's headers.</param>
     /// <param name="query">The request's parameters.</param>
-    /// <param name="history">The cluster's history, to which a session token must belong.</param>
-    /// <param name="wait">The default timeout.</param>
+    /// <param name="node">Checks a session token, and has the default timeout.</param>
     /// <param name="options">The parsed options.</param>
     /// <returns>The error; null if the options are valid.</returns>
     public static Problem? Read(
         IHeaderDictionary headers,
         QueryParameters query,
-        SessionHistory history,
-        TimeSpan wait,
+        NodeServices node,
         out RequestOptions options
     )
     {
-        options = new RequestOptions(history, wait);
+        options = new RequestOptions(node);
         foreach (var (name, values) in headers)
         {
             if (RequestOptionNames.Headers.TryGetValue(name, out var option))
@@ -245,19 +243,10 @@ internal sealed class RequestOptions : CallerOptions
 
     private Problem? SetSession(string name, string value)
     {
-        if (!SessionToken.TryParse(value, out var token))
-        {
-            return Problem.Malformed(name, $"{name} holds no session token: send back the Raft-Session of a response");
-        }
-
-        if (_history.Check(token) is { } foreign)
-        {
-            return SessionCheck.Rejection(name, foreign, token);
-        }
-
-        Session = token;
-        IsSessionUndecided = _history.IsUndecided(token.Position);
-        return null;
+        var problem = _node.Sessions.Read(name, value, out var token, out var others);
+        (Session, OtherSites) = (token, others);
+        IsSessionUndecided = _node.SessionHistory.IsUndecided(token.Position);
+        return problem;
     }
 
     private Problem? SetTags(RequestOption option, string name, string value)

@@ -21,12 +21,21 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
     /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the
     /// session backwards, so the outgoing token is never older than the incoming one.
     /// </param>
+    /// <param name="others">What that token says of other sites, which the outgoing one repeats.</param>
     /// <param name="linearizable">Whether the response was confirmed to be the newest.</param>
-    public void Set(IHeaderDictionary headers, SessionToken reached, SessionToken seen, bool linearizable)
+    public void Set(
+        IHeaderDictionary headers,
+        SessionToken reached,
+        SessionToken seen,
+        OtherSites? others,
+        bool linearizable
+    )
     {
         var text = Of(reached);
         headers[HeaderNames.Revision] = text.Revision;
-        headers[HeaderNames.Session] = seen.Revision > reached.Revision ? seen.ToString() : text.Session;
+        var own = seen.Revision > reached.Revision ? seen.ToString() : text.Session;
+        // A session may have begun before this cluster was a site. Such a token can't stand in a row with others.
+        headers[HeaderNames.Session] = own.Length == SessionToken.SiteTextLength ? own + others?.Text : own;
         SetLeadership(headers);
         if (linearizable)
         {

@@ -37,6 +37,11 @@ internal static class Transact
 
             // Check the caller's rate limits.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
+            if (problem is null && call.Options.OtherSites is not null)
+            {
+                problem = await call.Api.SiteWaits.WaitAsync(call, input!.Tables().Select(static named => named.Table));
+            }
+
             if (problem is null && input!.HasReads)
             {
                 // Returning rows needs a token that has not expired meanwhile, and memory for the rows.

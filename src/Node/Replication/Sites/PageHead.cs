@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -76,6 +77,19 @@ internal sealed record PageHead(
 
     /// <summary>If the request was for a digest: a hash of the page's changes, which are then left out.</summary>
     public ulong? Digest { get; init; }
+
+    /// <summary>
+    /// Whether a session token may name one of the page's revisions. The requesting site then stores its position at
+    /// once, even if the page has nothing new for it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsAwaited { get; init; }
+
+    /// <summary>
+    /// How far it has the changes of third sites, for the tables that all three share; null for none. Its pages up to
+    /// <c>Revision</c> pass those changes on.
+    /// </summary>
+    public ImmutableArray<SitePosition>? Relayed { get; init; }
 
     /// <summary>The number of the last comparison that it has started.</summary>
     public long Round { get; init; }

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -54,8 +56,8 @@ internal sealed partial class SiteLink
 
         // Whether the link has passed revisions that did real work at the other site. head.Moved is false if this
         // page's revisions only store the positions of that site's own links.
-        var hasPassedWrites = _cursor.HasPassedWrites || head.Moved;
-        var isPositionDue = IsPositionDue(site, head, hasPassedWrites);
+        var hasPassedWrites = _cursor.HasPassedWrites || head.Moved || head.IsAwaited;
+        var isPositionDue = head.IsAwaited || IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
 
         // The last reason concerns tables in which only a row's home site may write it. This site forwards a client's
@@ -63,7 +65,8 @@ internal sealed partial class SiteLink
         // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            await StorePageAsync(site, head, incoming, copied, stop);
+            var idleSince = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
+            await StorePageAsync(site with { IdleSince = idleSince }, head, incoming, copied, stop);
         }
 
         _cursor = _cursor with { Next = head.Next, HasPassedWrites = hasPassedWrites, Mark = head.Last };
@@ -113,6 +116,7 @@ internal sealed partial class SiteLink
             Mark = head.Last,
             Confirmed = head.Confirmed,
             Copied = [.. copied],
+            Relayed = RelayedAfter(site, head),
         };
         if (incoming.WrittenTables.Count > 0)
         {
@@ -139,6 +143,16 @@ internal sealed partial class SiteLink
         var sharesTables = !head.Tables.IsEmpty;
         // The cursor reads the site's row again after each store.
         var lastStoredAt = _cursor.RowReadAt;
-        return freesHistory && sharesTables && local.Time.GetElapsedTime(lastStoredAt) >= _minStoreInterval;
+        // Sessions may wait for a third site's position, or for a revision that a restarted node could not judge.
+        var helpsSessions =
+            !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? [])
+            || head.Next - site.Position > SharedRevision.MaxSkipped;
+        return (freesHistory || helpsSessions)
+            && sharesTables
+            && local.Time.GetElapsedTime(lastStoredAt) >= _minStoreInterval;
     }
+
+    /// <summary>A head's third sites count only once the link has reached the head's own revision.</summary>
+    private static ImmutableArray<SitePosition>? RelayedAfter(SiteRow site, PageHead head) =>
+        head.Next > head.Revision ? head.Relayed : site.Relayed;
 }

@@ -37,6 +37,8 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     private bool _hasOtherThanPositions;
 
+    private bool _hasSharedChange;
+
     /// <summary>
     /// Whether <see cref="ReadLog"/> met a change of a table definition, which the site may need to know.
     /// </summary>
@@ -80,7 +82,9 @@ internal sealed partial class SitePageBuilder
             last = LinkPosition.Of(_rows, iterator);
         }
 
-        return PageOf(_head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last });
+        var head = _head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
+        // An interrupted transaction may have its shared rows in a later chunk.
+        return PageOf(head with { IsAwaited = Format >= PageFormats.Fourth && (_hasSharedChange || HasMoreChunks) });
     }
 
     /// <summary>
@@ -166,6 +170,7 @@ internal sealed partial class SitePageBuilder
         // $sites has the links' positions, $tables the definitions, and $versions the records of shared rows.
         _hasOtherThanPositions |= !iterator.Table.SequenceEqual("$sites"u8);
         SawDefinitionChange |= iterator.Table.SequenceEqual("$tables"u8);
+        _hasSharedChange |= SiteRevisions.IsShared(iterator.Table, iterator.Key);
         progress.WritesRecords |= iterator.Table.SequenceEqual("$versions"u8);
         progress.DropsLostVersion |= DropsLostVersion(iterator);
         AddIfSharedWrite(iterator);

@@ -141,6 +141,7 @@ internal sealed partial class SitePageBuilder
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = pulled.Round,
             Compared = pulled.Compared,
+            Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
             // These two tell the requester why a table is missing from Tables.
             SharedWithOthersOnly =
             [

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
@@ -42,6 +43,17 @@ internal sealed record SiteRow(
     /// If that site later has a different transaction at this revision, it was rolled back.
     /// </summary>
     public LinkPosition? Mark { get; init; }
+
+    /// <summary>
+    /// The last <see cref="Mark"/> before the link passed only revisions that store positions; null while it has passed
+    /// none since. Third sites are told this one, or a ring of idle sites would keep storing each other's positions.
+    /// </summary>
+    public LinkPosition? IdleSince { get; init; }
+
+    /// <summary>
+    /// How far the changes of third sites have come here through it, for the tables in <c>Copied</c>; null for none.
+    /// </summary>
+    public ImmutableArray<SitePosition>? Relayed { get; init; }
 
     /// <summary>The number of the last comparison of both sites' rows that has started.</summary>
     public long Round { get; init; }

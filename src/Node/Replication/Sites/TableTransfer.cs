@@ -178,6 +178,8 @@ internal sealed class TableTransfer(
         {
             Position = revision,
             Mark = _markAtRevision,
+            IdleSince = null,
+            Relayed = null,
             Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
             // The first copy counts as a comparison, so that the next one is due only after a full period.
             Compared = site.Compared ?? new ComparedRows(Round: 0, Ended: local.Now),

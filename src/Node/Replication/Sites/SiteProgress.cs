@@ -1,0 +1,131 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// How far this node has the changes of other sites, as of one revision. It goes by the links' stored positions, which
+/// are in the same entries as the rows, so any node can tell.
+/// </summary>
+internal sealed class SiteProgress
+{
+    private readonly Link[] _links;
+    private readonly Dictionary<string, Table> _shared;
+
+    /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
+    private readonly Dictionary<ulong, string> _namesByLineage = [];
+
+    public SiteProgress(IRowReader rows, Definitions definitions)
+    {
+        Revision = rows.Position.Revision;
+        _links = [.. SiteRow.ReadAll(rows).Others.Select(static site => new Link(site))];
+        _shared = SitePageBuilder
+            .SharedTables(rows, definitions)
+            .ToDictionary(static table => table.Name, StringComparer.Ordinal);
+        var names = _shared
+            .Values.SelectMany(static table => table.Definition.Sites)
+            .Concat(_links.Select(static link => link.Site.Name))
+            .ToHashSet(StringComparer.Ordinal);
+        foreach (var position in _links.SelectMany(static link => link.Positions))
+        {
+            if (names.FirstOrDefault(name => IsNamed(position.Lineage, name)) is { } name)
+            {
+                _namesByLineage[position.Lineage] = name;
+            }
+        }
+    }
+
+    public long Revision { get; }
+
+    public IEnumerable<string> SharedTables => _shared.Keys;
+
+    /// <summary>How far a site's pages pass on the changes of third sites; null if it shares nothing with any.</summary>
+    /// <param name="requester">The site that reads the pages.</param>
+    /// <param name="rows">The responding site's rows.</param>
+    /// <param name="tables">The tables that it shares with the requester.</param>
+    public static ImmutableArray<SitePosition>? RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
+    {
+        if (tables.All(static table => table.Definition.Sites.Length <= 2))
+        {
+            return null;
+        }
+
+        var relayed = ImmutableArray.CreateBuilder<SitePosition>();
+        foreach (var site in SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0))
+        {
+            var common = tables.Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
+            if (common.Count > 0)
+            {
+                // A link's position says nothing of a table that it does not follow.
+                var mark = common.TrueForAll(new Link(site).Follows) ? site.IdleSince ?? site.Mark : null;
+                relayed.Add(new SitePosition(site.Lineage, site.Id, mark?.Revision ?? 0, mark?.Time ?? 0));
+            }
+        }
+
+        return relayed.ToImmutable();
+    }
+
+    public bool IsShared(string table) => _shared.ContainsKey(table);
+
+    /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
+    public string? NameOf(ulong lineage) => _namesByLineage.GetValueOrDefault(lineage) ?? NameOfNewLink(lineage);
+
+    /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
+    /// <param name="seen">The session's positions.</param>
+    /// <param name="table">A shared table. For any other name only the sites' definitions of tables count.</param>
+    public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
+    {
+        var shared = _shared.GetValueOrDefault(table);
+        foreach (var position in seen)
+        {
+            if (
+                NameOf(position.Lineage) is { } name
+                && shared?.Definition.Sites.Contains(name) != false
+                && !Has(position, shared)
+            )
+            {
+                return name;
+            }
+        }
+
+        return null;
+    }
+
+    private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
+
+    /// <summary>A site that has never responded is known by its name alone.</summary>
+    private string? NameOfNewLink(ulong lineage) =>
+        Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
+
+    private bool Has(in SitePosition seen, Table? table)
+    {
+        foreach (var link in _links)
+        {
+            foreach (var position in link.Positions)
+            {
+                if (position.Covers(seen) && (table is null || link.Follows(table)))
+                {
+                    return true;
+                }
+            }
+        }
+
+        return false;
+    }
+
+    private sealed class Link(SiteRow site)
+    {
+        private readonly HashSet<ulong> _copiedBases = [.. site.Copied.Select(static copy => copy.LocalBase)];
+
+        public SiteRow Site { get; } = site;
+
+        /// <summary>Its own position, and those of the third sites whose changes it has passed on.</summary>
+        public SitePosition[] Positions { get; } =
+        [new(site.Lineage, site.Id, site.Position, site.Mark?.Time ?? 0), .. site.Relayed ?? []];
+
+        public bool Follows(Table table) => _copiedBases.Contains(table.Definition.Sharing.Base);
+    }
+}

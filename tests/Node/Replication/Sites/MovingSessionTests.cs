@@ -1,0 +1,271 @@
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.StateMachine;
+using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Replication.Sites;
+
+/// <summary>A session's token goes from one site to another.</summary>
+public sealed class MovingSessionTests
+{
+    private const string Two = """{"sites":["eu","us"],"conflicts":"record"}""";
+    private const string Three = """{"sites":["eu","us","asia"]}""";
+    private const string Row = $"{Table}/rows/k";
+    private const string Briefly = "Raft-Wait: 20ms";
+    private const string Batches = "Accept: application/json";
+    private const int OneSite = SessionToken.SiteTextLength;
+
+    private static readonly (string Verb, string Target, string? Body)[] _requests =
+    [
+        ("GET", Row, null),
+        ("GET", $"{Row}?consistency=session", null),
+        ("GET", $"{Table}/rows", null),
+        ("GET", "/v1/changes?table=t&from=0", null),
+        ("GET", "/v1/changes?from=0", null),
+        ("GET", "/v1/conflicts?table=t", null),
+        ("POST", "/v1/txn", """{"then":[{"op":"get","table":"t","key":"k"}]}"""),
+        ("PUT", Row, """{"v":2}"""),
+        ("POST", "/v1/txn", """{"then":[{"op":"put","table":"t","key":"k","value":{"v":3}}]}"""),
+        ("POST", "/v1/batch", """{"items":[{"op":"put","table":"t","key":"k","value":{"v":4}}]}"""),
+    ];
+
+    [Fact]
+    public async Task Requests_wait_for_the_other_sites_write_or_name_that_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await CutAsync(eu, us);
+        var session = Of(await eu.SendAsync("PUT", Row, """{"v":1}"""));
+
+        foreach (var (verb, target, body) in _requests)
+        {
+            var late = await us.SendAsync(verb, target, body, session, Briefly, Batches);
+            Assert.Equal((target, 503, "not-caught-up", "not-applied"), (target, late.Status, late.Code, late.Outcome));
+            Assert.Contains("the site eu", late.Text, StringComparison.Ordinal);
+            Assert.EndsWith(session[^OneSite..], Of(late), StringComparison.Ordinal);
+        }
+
+        Assert.Equal(404, (await us.GetAsync(Row, session, "Raft-Consistency: local")).Status);
+        Assert.Equal(201, (await us.PutAsync("unshared", "v", session)).Status);
+
+        var waiting = us.GetAsync(Row, session, "Raft-Consistency: session");
+        await LinkAsync(eu, us);
+        Assert.Equal("""{"v":1}""", (await waiting).Text);
+        foreach (var (verb, target, body) in _requests)
+        {
+            Assert.Equal((target, 200), (target, (await us.SendAsync(verb, target, body, session, Batches)).Status));
+        }
+
+        Assert.Empty(await us.ConflictsAsync());
+    }
+
+    [Fact]
+    public async Task Token_grows_with_the_sites_and_not_with_the_requests()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        var session = Of(await eu.SendAsync("PUT", Row, """{"v":0}"""));
+
+        for (var move = 1; move <= 6; move++)
+        {
+            // The token of a read names the merge of the other site's own write, of which no page tells that site.
+            var (here, there) = move % 2 == 1 ? (us, eu) : (eu, us);
+            var read = await here.GetAsync(Row, session);
+            Assert.Equal($$"""{"v":{{move - 1}}}""", read.Text);
+            Assert.Equal(200, (await there.GetAsync(Row, Of(read))).Status);
+            var written = await here.SendAsync("PUT", Row, $$"""{"v":{{move}}}""", Of(read));
+            Assert.Equal(2 * OneSite, written["Raft-Session"]!.Length);
+            session = Of(written);
+        }
+    }
+
+    [Fact]
+    public async Task Revisions_of_other_tables_make_nobody_wait()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        Assert.Equal(200, (await us.GetAsync(Row, Of(await eu.SendAsync("PUT", Row, "{}")))).Status);
+        await CutAsync(eu, us);
+
+        var session = Of(await eu.PutAsync("unshared", "v"));
+
+        Assert.Equal(200, (await us.GetAsync(Row, session, Briefly)).Status);
+    }
+
+    [Fact]
+    public async Task Restarted_node_names_no_revision_that_only_stores_a_position()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await us.GetAsync(Row, Of(await eu.SendAsync("PUT", Row, "{}")));
+        await CutAsync(eu, us);
+        using var folder = new TemporaryFolder();
+        var copy = Path.Combine(folder.Path, "copy");
+        eu.Store.Checkpoint(copy);
+        using var reopened = RowStore.Open(copy);
+
+        var newest = reopened.Applied.Revision;
+
+        Assert.Equal(Assert.Single(eu.RowsOf()).Revision, new SharedRevision(reopened).UpTo(newest));
+        Assert.True(newest > Assert.Single(eu.RowsOf()).Revision);
+    }
+
+    [Fact]
+    public async Task Write_that_a_third_site_passes_on_ends_the_wait()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Three, eu, us, asia);
+        await CutAsync(eu, asia);
+
+        var read = await asia.GetAsync(Row, Of(await eu.SendAsync("PUT", Row, """{"v":1}""")));
+
+        Assert.Equal("""{"v":1}""", read.Text);
+    }
+
+    [Fact]
+    public async Task Table_that_the_other_site_has_just_made_is_waited_for()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await PartAsync(eu, us);
+        await eu.WriteAsync("PUT", "/v1/tables/fresh", Two);
+        var session = Of(await eu.SendAsync("PUT", "/v1/tables/fresh/rows/k", "{}"));
+
+        Assert.Equal(503, (await us.GetAsync("/v1/tables/fresh/rows/k", session, Briefly)).Status);
+        var waiting = us.GetAsync("/v1/tables/fresh/rows/k", session);
+        await LinkAsync(eu, us);
+
+        Assert.Equal(200, (await waiting).Status);
+    }
+
+    [Fact]
+    public async Task Lost_writes_of_a_restored_site_are_not_waited_for()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await CutAsync(eu, us);
+        var backup = Replayable(us);
+        var lost = Of(await us.SendAsync("PUT", Row, "{}"));
+        await using var restored = await SetBackAsync(backup);
+        await restored.SetAsync("later", "{}");
+
+        await LinkAsync(eu, restored);
+
+        Assert.Equal(404, (await eu.GetAsync(Row, lost)).Status);
+    }
+
+    [Fact]
+    public async Task Removed_site_is_not_waited_for()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await CutAsync(eu, us);
+        var stranger = Of(await eu.SendAsync("PUT", Row, "{}"));
+        var known = Of(await eu.GetAsync("/v1/kv/a", Of(await us.GetAsync("/v1/kv/a"))));
+        var waiting = us.GetAsync(Row, known);
+
+        await us.WriteAsync("DELETE", "/v1/sites/eu");
+
+        Assert.Equal(404, (await waiting).Status);
+        Assert.Equal("Raft-Session", (await us.GetAsync(Row, Changed(stranger, Unrelated))).Field);
+    }
+
+    [Theory]
+    [InlineData("GET", "/v1/changes?from=2", null)]
+    [InlineData("GET", $"{Row}?rev=2", null)]
+    [InlineData("PUT", "/v1/leases/2", null)]
+    [InlineData("DELETE", "/v1/locks/a?fence=2", null)]
+    [InlineData("PUT", $"{Row}?fence=a;2", "{}")]
+    [InlineData("POST", "/v1/uploads", """{"writes":[]}""")]
+    public async Task What_holds_at_one_site_rejects_anothers_token(string verb, string target, string? body)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+
+        var rejected = await us.SendAsync(verb, target, body, Of(await eu.SendAsync("PUT", Row, "{}")));
+
+        Assert.Equal((400, "Raft-Session"), (rejected.Status, rejected.Field));
+    }
+
+    [Fact]
+    public async Task Forged_token_gets_an_error_and_never_grows_beyond_eight_sites()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        var real = Of(await eu.SendAsync("PUT", Row, "{}"));
+        var ahead = Changed(real, one => one with { Site = one.Site with { Revision = 1L << 60, Time = 1L << 60 } });
+        var strangers = string.Concat(Enumerable.Repeat(Changed(real, Unrelated)[^OneSite..], 7));
+
+        Assert.Equal(503, (await us.GetAsync(Row, ahead, Briefly)).Status);
+        Assert.Equal(8 * OneSite, (await us.GetAsync(Row, real + strangers))["Raft-Session"]!.Length);
+        foreach (
+            var bad in (string[])[real[..^1], real + "A", real + strangers + real[^OneSite..], Changed(real, Unrelated)]
+        )
+        {
+            var rejected = await us.GetAsync(Row, bad);
+            Assert.Equal((400, "Raft-Session"), (rejected.Status, rejected.Field));
+        }
+    }
+
+    [Fact]
+    public async Task Site_below_state_version_7_gives_and_takes_no_token_of_a_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 6 });
+        await ShareAsync(Two, eu, us);
+
+        var rejected = await us.GetAsync(Row, Changed(Of(await eu.GetAsync(Row)), one => one with { ClusterId = 7 }));
+
+        Assert.Equal((400, SessionToken.TextLength), (rejected.Status, rejected["Raft-Session"]!.Length));
+    }
+
+    [Theory]
+    [InlineData(Two, Row, "consistency=bounded&max-staleness=1s", "this-site")]
+    [InlineData(Two, Row, "consistency=linearizable", "this-site")]
+    [InlineData(Two, Row, "site=home", "this-site")]
+    [InlineData(Two, Row, "consistency=session", null)]
+    [InlineData(Two, Row, "", null)]
+    [InlineData("{}", Row, "consistency=linearizable&site=home", null)]
+    [InlineData(
+        """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""",
+        $"{Table}/rows",
+        "site=home",
+        "this-site"
+    )]
+    public async Task Response_says_if_it_covers_only_this_site(string table, string path, string query, string? covers)
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Table, table);
+
+        Assert.Equal(covers, (await eu.GetAsync($"{path}?{query}"))["Raft-Covers"]);
+    }
+
+    private static string Of(Answer response) => $"Raft-Session: {response["Raft-Session"]}";
+
+    // All nodes in the tests' process have one cluster id.
+    private static SessionToken Unrelated(SessionToken token) =>
+        token with
+        {
+            ClusterId = 7,
+            Site = token.Site with { Lineage = token.Site.Lineage + 1 },
+        };
+
+    private static string Changed(string header, Func<SessionToken, SessionToken> change)
+    {
+        Assert.True(SessionToken.TryParse(header.AsSpan(header.Length - OneSite), out var token));
+        return $"Raft-Session: {change(token)}";
+    }
+}
