@@ -45,6 +45,15 @@ public static class SiteMutants
     /// <summary>Rows keep the origins that have ended.</summary>
     public const string KeepEndedOrigins = "keep-ended-origins";
 
+    /// <summary>A site that starts writes under its usual origin at once.</summary>
+    public const string NoSpareOrigin = "take-no-spare-origin";
+
+    /// <summary>A position counts by its revision alone, whatever its timeline.</summary>
+    public const string TrustLostPositions = "trust-lost-positions";
+
+    /// <summary>The ids of events do not depend on timelines.</summary>
+    public const string RepeatEventIds = "repeat-event-ids";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -60,6 +69,9 @@ public static class SiteMutants
         KeepOldId,
         NoEcho,
         KeepEndedOrigins,
+        NoSpareOrigin,
+        TrustLostPositions,
+        RepeatEventIds,
     ];
 }
 #endif

@@ -61,6 +61,9 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
     /// <summary>Compares a position with this history.</summary>
     public PositionVerdict Judge(TimelinePosition position)
     {
+#if CHAOS
+        position = Mutant.Is(SiteMutants.TrustLostPositions) ? position with { Timeline = 0 } : position;
+#endif
         if (position.Timeline == 0 || At(position.Revision) == position)
         {
             return PositionVerdict.Belongs;
@@ -85,6 +88,7 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
             return Listed;
         }
 
+        Invariant.Holds(Last.First <= Revision, "timelines follow each other, and each has a revision");
         var kept = Listed.Length == MaxCount ? Listed.RemoveAt(0) : Listed;
         return kept.Add(new Timeline(Math.Max(1, entry.High ^ entry.Low), term, Revision + 1));
     }

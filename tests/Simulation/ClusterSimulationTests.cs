@@ -41,6 +41,13 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
         }
     }
 
+    [Fact, Long]
+    public async Task Restarts_of_a_site_leave_nothing_behind() =>
+        Assert.Matches(
+            "[1-9][0-9]* writes",
+            await RunAsync(SimulationProcess.Restarts, FirstSeed, SeedRange.Count ?? 1)
+        );
+
     private static string TraceOf(string report, int seed) =>
         Assert
             .Single(report.Split('\n'), line => line.StartsWith($"seed {seed}: trace", StringComparison.Ordinal))

@@ -16,6 +16,9 @@ internal static class SeedRange
     /// <summary>The number of seeds; null for the test's usual number.</summary>
     public static int? Count => Read(CountVariable, minimum: 1);
 
+    /// <summary>How often a site restarts alone in the simulation of restarts.</summary>
+    public static int Restarts => Read("RAFT_SIMULATION_RESTARTS", minimum: 1) ?? 20;
+
     private static int? Read(string variable, int minimum)
     {
         var text = Environment.GetEnvironmentVariable(variable);

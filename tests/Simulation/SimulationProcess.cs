@@ -17,6 +17,7 @@ internal static class SimulationProcess
 {
     public const string Leaderless = "leaderless";
     public const string Sites = "sites";
+    public const string Restarts = "restarts";
     public const string Features = "features";
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
@@ -199,6 +200,7 @@ internal static class SimulationProcess
         kind switch
         {
             Sites => (nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises), SitesRun.RunAsync),
+            Restarts => (nameof(ClusterSimulationTests.Restarts_of_a_site_leave_nothing_behind), RestartsRun.RunAsync),
             Features => (nameof(ClusterSimulationTests.Leases_and_documents_keep_their_promises), FeaturesRun.RunAsync),
             _ => (nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises), LeaderlessRun.RunAsync),
         };

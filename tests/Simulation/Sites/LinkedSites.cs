@@ -10,6 +10,9 @@ namespace RaftCluster.Tests.Simulation.Sites;
 /// <param name="Text">The body.</param>
 internal sealed record Reply(int Status, string Text)
 {
+    /// <summary>Its session token.</summary>
+    public string? Session { get; init; }
+
     public bool IsDone => Status is 200 or 201;
 
     public bool IsRejected => Status >= 400 && (string?)Json["outcome"] == "not-applied";
@@ -94,7 +97,9 @@ internal sealed class LinkedSites : IDisposable
         string target,
         string? json = null,
         string? idempotencyKey = null,
-        string? fence = null
+        string? fence = null,
+        string? session = null,
+        bool mayBeMalformed = false
     )
     {
         var url = new Uri(World.Pick(site.Nodes).Member.Url, target);
@@ -114,13 +119,23 @@ internal sealed class LinkedSites : IDisposable
             request.Headers.Add("Raft-Fence", fence);
         }
 
+        if (session is not null)
+        {
+            request.Headers.Add("Raft-Session", session);
+            request.Headers.Add("Accept", "application/json");
+        }
+
         using var timeout = new CancellationTokenSource(_clientTimeout, _clientTime);
         try
         {
             using var response = await _http.SendAsync(request, timeout.Token);
             var body = await response.Content.ReadAsByteArrayAsync(CancellationToken.None);
-            var reply = new Reply((int)response.StatusCode, Encoding.UTF8.GetString(body));
-            World.Require(reply.Status is not (400 or 500), $"{method} {url} {json} gets {reply.Text}");
+            var reply = new Reply((int)response.StatusCode, Encoding.UTF8.GetString(body))
+            {
+                Session = response.Headers.TryGetValues("Raft-Session", out var tokens) ? tokens.First() : null,
+            };
+            var isWrong = reply.Status == 500 || (reply.Status == 400 && !mayBeMalformed);
+            World.Require(!isWrong, $"{method} {url} {json} gets {reply.Text}");
             return reply;
         }
         catch (Exception failed) when (failed is HttpRequestException or OperationCanceledException)

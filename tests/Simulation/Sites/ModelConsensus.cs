@@ -85,7 +85,7 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
         var id = new byte[16];
         world.Random.NextBytes(id);
         var now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
-        var bytes = EntryCodec.ComposeEntry(RequestId.From(new Guid(id)), now, transaction);
+        var bytes = EntryCodec.ComposeEntryForVersion(StateVersion, RequestId.From(new Guid(id)), now, [transaction]);
         var entry = new SiteEntry(LedTerm, bytes, world.Now);
         var response = _proposed[entry] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Log.Append(this, entry);

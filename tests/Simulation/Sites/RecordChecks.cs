@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -18,6 +19,14 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
     /// <summary>For each id of a site, the cluster that has made it.</summary>
     private readonly Dictionary<ulong, ulong> _clusterOfId = [];
 
+    /// <summary>For each origin of a site, the last mark that each of some other sites has.</summary>
+    public static IEnumerable<Stamp> WritesOf(SimulatedSite site, IEnumerable<SimulatedSite> others) =>
+        others
+            .SelectMany(other => other.Foremost.RowsOf(SystemTables.Versions, KeyRange.Prefix(_markKey)))
+            .SelectMany(record => VersionsIn(record).Seen.Origins)
+            .Where(write => SiteNames.AreOfOneSite(write.Origin, SiteNames.HashOf(site.Name) << 32))
+            .Select(static write => Stamp.At(write.Number, write.Origin));
+
     /// <summary>Checks the revisions that a node has just applied.</summary>
     public void Run(SiteNode node, long revisionBefore)
     {
@@ -35,6 +44,7 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
                 if (changes.Key.SequenceEqual(OwnSite.Key))
                 {
                     RequireNewIdAfterRestore(OwnSite.Read(rows)!);
+                    RequireLostWritesBack(node.Site, rows, changes.ReadBefore());
                 }
 
                 if (!changes.Table.SequenceEqual(_versions))
@@ -64,6 +74,27 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
             _clusterOfId.TryAdd(own.Id, own.Cluster) || _clusterOfId[own.Id] == own.Cluster,
             $"{own.Name} keeps its id after a restore"
         );
+
+    /// <summary>The usual origin claims all its earlier writes, so a site returns to it only when it has them.</summary>
+    private void RequireLostWritesBack(SimulatedSite site, IRowReader rows, Row? ownBefore)
+    {
+        var before = ownBefore is null
+            ? null
+            : JsonSerializer.Deserialize(ownBefore.Value.Span, SiteJson.Default.OwnSite);
+        var own = OwnSite.Read(rows)!;
+        if (before?.SpareSince is null || own.SpareSince is not null || own.Id != before.Id)
+        {
+            return;
+        }
+
+        var revision = rows.Position.Revision;
+        var seen = SharedRows.Read(rows, SharedHistory.Marks, "a"u8.ToArray(), revision, baseOrigin: 1).Versions.Seen;
+        var folded = SharedRows.Forgotten(rows, SharedHistory.Marks, revision);
+        foreach (var write in site.OwedWrites.Where(write => !seen.Has(write) && !folded.Has(write)))
+        {
+            world.Fail($"{site} returns to its origin without its lost write {Show(write)}, which another site has");
+        }
+    }
 
     /// <summary>
     /// Under the rule <c>newest</c>, a write is later than all that it replaces, and of concurrent ones the later

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Simulation.Sites;
@@ -19,6 +20,8 @@ internal sealed class SimulatedSite
         Skew = sites.MaxSkew * world.Random.NextDouble();
         History = new History((ulong)world.Random.NextInt64(), 1);
         Log = new SiteLog(this, sites.Network, world);
+        Positions = new SeenPositions(sites, this);
+        HasStrictHomes = world.Chance(0.3);
         Backups = new SiteBackups(this, world, folder.Sub($"{name}-backups"));
         Nodes =
         [
@@ -39,6 +42,14 @@ internal sealed class SimulatedSite
     public SiteLog Log { get; }
 
     public SiteBackups Backups { get; }
+
+    public SeenPositions Positions { get; }
+
+    /// <summary>The option <c>--strict-homes</c>.</summary>
+    public bool HasStrictHomes { get; }
+
+    /// <summary>Its writes that other sites had when it last went back, until all sites are equal again.</summary>
+    public List<Stamp> OwedWrites { get; } = [];
 
     public List<SiteNode> Nodes { get; }
 

@@ -78,6 +78,7 @@ internal sealed class SiteFaults(
         await audit.RunAsync();
         foreach (var site in sites.All)
         {
+            site.OwedWrites.Clear();
             if (site.TryEndRecovery())
             {
                 // A comparison reports at its end, and each link may be in the middle of one.
@@ -147,6 +148,8 @@ internal sealed class SiteFaults(
         site.Nodes.ForEach(node => node.Empty());
         site.Log.SetBack(length);
         site.BeginRecovery();
+        site.OwedWrites.AddRange(RecordChecks.WritesOf(site, sites.All.Where(other => other != site)));
+        site.Positions.NoteSetBack(site.Foremost.Store.Applied.Revision, isRestore);
         workers[site].NoteSetBack(site.Log.TimeOf(length));
 
         // A restored site waits for its operator, and so does one that is set back to before the operator's commands.

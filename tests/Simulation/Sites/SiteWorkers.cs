@@ -34,6 +34,9 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     /// <summary>The revisions of restored dead letters. The restored progress may have their events too.</summary>
     private readonly HashSet<long> _mayComeTwice = [];
 
+    /// <summary>For the last part of each id so far, the last revision that may still have it.</summary>
+    private readonly Dictionary<string, long> _lastRevisionOfMark = [];
+
     /// <summary>How often the site has gone back. A worker drops the events that it has taken before.</summary>
     private int _setBacks;
 
@@ -110,6 +113,11 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     {
         _setBacks++;
         _ids.Clear();
+        foreach (var (mark, last) in _lastRevisionOfMark.ToList())
+        {
+            _lastRevisionOfMark[mark] = Math.Min(last, site.Foremost.Store.Applied.Revision);
+        }
+
         _claimedUntil.Clear();
         _settledAt.Clear();
         _mayComeTwice.UnionWith(ReadLetters());
@@ -157,6 +165,12 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     {
         var id = (string)taken["id"]!;
         var revision = (long)taken["revision"]!;
+        var mark = id.Split('-')[^1];
+        _lastRevisionOfMark.TryAdd(mark, long.MaxValue);
+        world.Require(
+            revision <= _lastRevisionOfMark[mark],
+            $"{site} gives a new event the id {id} of a lost revision"
+        );
         var write = history
             .Of(SharedHistory.Record, (string)taken["key"]!)
             .Find(one => one.Site == site && one.Revision == revision);

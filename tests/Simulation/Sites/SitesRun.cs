@@ -24,6 +24,7 @@ internal static class SitesRun
         await world.RunAsync(() => PlayAsync(sites, history, clients));
         Console.WriteLine($"{sites.Deltas} deltas, {sites.PagesWithoutDeltas} pages requested again with whole rows");
         Console.WriteLine($"{sites.SettlesWithDeltas} settles left progress as deltas");
+        Console.WriteLine($"{sites.All.Sum(site => site.Positions.Rejected)} lost positions were rejected");
         return clients.Written;
     }
 
@@ -40,6 +41,35 @@ internal static class SitesRun
     {
         var urls = string.Join(',', other.Nodes.Select(node => $"\"http://{node.Member.Url.Host}\""));
         return sites.InsistAsync(site, "PUT", $"/v1/sites/{other}", $$"""{"urls":[{{urls}}]}""");
+    }
+
+    /// <summary>Links all sites, and defines a table for each rule.</summary>
+    public static async Task ShareAsync(LinkedSites sites)
+    {
+        foreach (var site in sites.All)
+        {
+            await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
+            foreach (var other in sites.All.Where(other => other != site))
+            {
+                await LinkAsync(sites, site, other);
+            }
+        }
+
+        const string Sum = """
+            [{"name":"n","type":"number","merge":"sum","default":0},{"name":"text","type":"string","nullable":true}]
+            """;
+        (string Table, string Json)[] tables =
+        [
+            (SharedHistory.Newest, Definition(sites, "\"conflicts\":\"newest\"")),
+            (SharedHistory.Record, Definition(sites, "\"conflicts\":\"record\"")),
+            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{Sum}")),
+            (SharedHistory.Homes, HomeDefinition(sites, sites.World.Pick(sites.All))),
+            (SharedHistory.Marks, Definition(sites, "\"conflicts\":\"newest\"")),
+        ];
+        foreach (var (table, json) in tables)
+        {
+            await sites.InsistAsync(sites.All[0], "PUT", $"/v1/tables/{table}", json);
+        }
     }
 
     private static string Definition(LinkedSites sites, string members) =>
@@ -69,38 +99,11 @@ internal static class SitesRun
             }
         }
 
+        sites.All.ForEach(site => world.Start(() => sites.RepeatAsync(3000, site.Positions.SendOneAsync)));
         var faults = new SiteFaults(sites, history, clients, audit, workers);
         await faults.RunAsync(_faultTime);
         await faults.SettleAsync();
         await world.UntilAsync(() => audit.FindTombstone() ?? audit.FindGrownRow());
         await audit.RunAsync();
-    }
-
-    private static async Task ShareAsync(LinkedSites sites)
-    {
-        foreach (var site in sites.All)
-        {
-            await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
-            foreach (var other in sites.All.Where(other => other != site))
-            {
-                await LinkAsync(sites, site, other);
-            }
-        }
-
-        const string Sum = """
-            [{"name":"n","type":"number","merge":"sum","default":0},{"name":"text","type":"string","nullable":true}]
-            """;
-        (string Table, string Json)[] tables =
-        [
-            (SharedHistory.Newest, Definition(sites, "\"conflicts\":\"newest\"")),
-            (SharedHistory.Record, Definition(sites, "\"conflicts\":\"record\"")),
-            (SharedHistory.Sums, Definition(sites, $"\"conflicts\":\"merge\",\"columns\":{Sum}")),
-            (SharedHistory.Homes, HomeDefinition(sites, sites.World.Pick(sites.All))),
-            (SharedHistory.Marks, Definition(sites, "\"conflicts\":\"newest\"")),
-        ];
-        foreach (var (table, json) in tables)
-        {
-            await sites.InsistAsync(sites.All[0], "PUT", $"/v1/tables/{table}", json);
-        }
     }
 }

@@ -210,6 +210,13 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return null;
         }
 
+#if CHAOS
+        if (Mutant.Is(SiteMutants.NoSpareOrigin))
+        {
+            return null;
+        }
+
+#endif
         // Each start draws a new origin. No earlier one is safe to use again, because a rollback also erases the
         // knowledge of which ones have written since.
         ulong spare;

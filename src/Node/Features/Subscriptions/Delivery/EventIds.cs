@@ -68,6 +68,9 @@ internal sealed class EventIds(ulong history, IStateMachine store, string? name)
     private string MarkAt(EventPosition eventPosition)
     {
         var seed = history ^ store.Timelines.At(eventPosition.Revision).Timeline;
+#if CHAOS
+        seed = Mutant.Is(SiteMutants.RepeatEventIds) ? history : seed;
+#endif
         return _name is null
             ? (seed >> 48).ToString("x4", CultureInfo.InvariantCulture)
             : XxHash3.HashToUInt64(_name, (long)seed).ToString("x16", CultureInfo.InvariantCulture);
