@@ -13,7 +13,7 @@ internal static class Pacing
     public const int MaxInFlight = 64;
 
     /// <summary>This many messages may be in flight without a gap between them.</summary>
-    private const int Burst = 4;
+    private const int Burst = MaxInFlight / 2;
 
     private const int GapsPerRoundTrip = 16;
 
