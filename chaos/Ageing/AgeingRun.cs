@@ -128,7 +128,7 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
         return await NodeGroup.CreateAsync(program, options.Folder, members, setup);
     }
 
-    /// <summary>The token changes daily, and is accepted a day earlier and later. The archive's key changes weekly.</summary>
+    /// <summary>A daily token, which is accepted a day earlier and later, and a weekly key for the archive.</summary>
     private void Rotate(int day)
     {
         Replace("tokens", $"{TokenOf(day)}\n{TokenOf(day - 1)}\n{TokenOf(day + 1)}\n");
@@ -206,7 +206,7 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
             double.Parse(status[name].Single()[1].Trim().Split(' ')[0], CultureInfo.InvariantCulture);
     }
 
-    /// <summary>Nodes remove files and folders meanwhile. Exists reads the length too, so that can't fail later.</summary>
+    /// <summary>Nodes remove files meanwhile. Exists reads the length too, so that can't fail later.</summary>
     private static List<FileInfo> FilesIn(string folder)
     {
         try

@@ -22,6 +22,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 public sealed partial record NodeOptions
 {
     private const string BackupTargets = "backup-folder backup-url";
+    private const string Bucket = "backup-url";
 
     internal const string DefaultHttp = "127.0.0.1:8001";
     internal const string DefaultPeer = "127.0.0.1:7001";
@@ -407,34 +408,16 @@ public sealed partial record NodeOptions
     [CustomOption("backup-url", "URL", "make backups into s3://BUCKET/PREFIX instead of a folder", Default = "none")]
     public S3Url? BackupUrl { get; init; }
 
-    [CustomOption("s3-endpoint", "URL", "the bucket's server", Default = "Amazon's", Requires = "backup-url")]
-    [CustomOption(
-        "s3-region",
-        "NAME",
-        "the bucket's region",
-        Default = S3Options.DefaultRegion,
-        Requires = "backup-url"
-    )]
+    [CustomOption("s3-endpoint", "URL", "the bucket's server", Default = "Amazon's", Requires = Bucket)]
+    [CustomOption("s3-region", "NAME", "the bucket's region", Default = S3Options.DefaultRegion, Requires = Bucket)]
     [CustomOption(
         "s3-credentials",
         "FILE",
         "the bucket's credentials in AWS's format, or the word ambient for the role of the pod or machine",
-        Requires = "backup-url"
+        Requires = Bucket
     )]
-    [CustomOption(
-        "s3-addressing",
-        "STYLE",
-        "where requests to --s3-endpoint name the bucket: path or host",
-        Default = "path",
-        Requires = "backup-url"
-    )]
-    [CustomOption(
-        "s3-encryption",
-        "METHOD",
-        "the encryption that uploads ask the server for: AES256, aws:kms or aws:kms:KEY",
-        Default = "none",
-        Requires = "backup-url"
-    )]
+    [CustomOption("s3-addressing", "STYLE", "name the bucket in the path or host", Default = "path", Requires = Bucket)]
+    [CustomOption("s3-encryption", "METHOD", "ask for AES256 or aws:kms[:KEY]", Default = "none", Requires = Bucket)]
     public S3Options? S3 { get; init; }
 
     /// <summary>The maximum is 49 days, because a timer accepts little more than that.</summary>
@@ -450,13 +433,7 @@ public sealed partial record NodeOptions
     )]
     public int BackupKeep { get; init; } = 7;
 
-    [NumberOption(
-        "backup-increments",
-        0,
-        10_000,
-        "how many increments follow each full backup",
-        Requires = BackupTargets
-    )]
+    [NumberOption("backup-increments", 0, 10_000, "how many increments follow each full one", Requires = BackupTargets)]
     public int BackupIncrements { get; init; }
 
     [TimeOption(

@@ -17,7 +17,7 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
     /// <summary>Whether the bucket's name goes into the endpoint's host, and not into its path.</summary>
     public bool IsBucketInHost { get; init; }
 
-    /// <summary>The encryption that uploads ask the server for: <c>AES256</c> or <c>aws:kms</c>; null for none.</summary>
+    /// <summary>The encryption that uploads ask for: <c>AES256</c> or <c>aws:kms</c>; null for none.</summary>
     public string? Encryption { get; init; }
 
     /// <summary>The key for <c>aws:kms</c>; null for the bucket's.</summary>

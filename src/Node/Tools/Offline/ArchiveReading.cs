@@ -30,7 +30,7 @@ internal sealed class ArchiveReading(
     // The files that this attempt has opened.
     private readonly List<ArchivedFile> _opened = [];
 
-    /// <summary>Calls <paramref name="run"/> until it succeeds. If no files are left, it throws the last failure.</summary>
+    /// <summary>Calls <paramref name="run"/> until it succeeds, or throws its last failure.</summary>
     /// <param name="run">Reads the files.</param>
     /// <param name="listAll">Lists the older files too; null if the history has them already.</param>
     public async Task<int> RunAsync(Func<BackupChain, Task<int>> run, Func<Task<ArchivedHistory>>? listAll)

@@ -148,7 +148,7 @@ internal sealed class BackupLocation : IDisposable
         return [InputOf(found ?? throw new FileNotFoundException(null, address))];
     }
 
-    /// <summary>Runs a restore or a verification on the full backup, and the files on top of it, up to a target.</summary>
+    /// <summary>Runs a restore or a verification on the files that lead to a target.</summary>
     /// <param name="target">Where the files must lead.</param>
     /// <param name="avoidsDamage">Whether to go on without a damaged file. A verification must report it.</param>
     /// <param name="run">Reads the files. It is called again with other ones if one of an archive is unusable.</param>

@@ -108,7 +108,7 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
         return (segment.Prefix, found < 0 ? ~found : found + 1);
     }
 
-    /// <summary>Lists the loose segments. One that is not identified itself gets the history of its run's first.</summary>
+    /// <summary>Lists the loose segments. One that is not identified gets the history of its run's first.</summary>
     private IEnumerable<ArchivedFile> LooseSegments(List<ArchivedFile> identified)
     {
         var samples = identified.Where(file => file.IsSegment).ToLookup(file => (RunOf(file), file.CreatedAt));

@@ -41,7 +41,7 @@ internal sealed class ListingStart(string ownPrefix, DateTimeOffset own, DateTim
     /// <summary>A text that sorts directly before the first listed name with a prefix.</summary>
     public string BeforeFirstOf(string prefix) => prefix + (prefix == ownPrefix ? _own : _others);
 
-    /// <summary>Whether a backup's name is too old. It allocates nothing, because a folder asks for each file.</summary>
+    /// <summary>Whether a backup's name is too old. It allocates nothing: a folder asks for each file.</summary>
     public bool Skips(ReadOnlySpan<char> name)
     {
         var timeAt = name.LastIndexOf("Z-r", StringComparison.Ordinal) + 1 - _own.Length;
