@@ -55,6 +55,52 @@ public sealed class SilenceTests : NodeTests
         Assert.True(isDone);
     }
 
+    /// <summary>As behind a balancer of connections, when the node of all pooled ones has frozen.</summary>
+    [Fact]
+    public async Task Copy_of_a_read_takes_a_new_connection()
+    {
+        const int Pooled = 3;
+        using var listener = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        listener.Start();
+        var connections = new List<System.Net.Sockets.TcpClient>();
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [new Uri($"http://{listener.LocalEndpoint}")],
+                FollowLeader = false,
+                Patience = EndToEnd.Cluster.Eventually.Limit,
+            }
+        );
+
+        await ReadOnNewConnectionsAsync(Pooled);
+        await ReadOnNewConnectionsAsync(1);
+
+        Assert.Equal(Pooled + 1, connections.Count);
+        connections.ForEach(connection => connection.Dispose());
+
+        async Task ReadOnNewConnectionsAsync(int count)
+        {
+            var reads = Task.WhenAll(
+                Enumerable.Range(0, count).Select(async _ => await client.GetAsync("a", cancellation: Cancellation))
+            );
+            for (var i = 0; i < count; i++)
+            {
+                var accepted = listener.AcceptTcpClientAsync(Cancellation).AsTask();
+                await await Task.WhenAny(accepted, reads);
+                connections.Add(await accepted);
+                await connections[^1].GetStream().ReadAtLeastAsync(new byte[4096], 1, cancellationToken: Cancellation);
+            }
+
+            var response = "HTTP/1.1 404 Not Found\r\nRaft-Node: n1\r\nContent-Length: 0\r\n\r\n"u8.ToArray();
+            foreach (var connection in connections[^count..])
+            {
+                await connection.GetStream().WriteAsync(response, Cancellation);
+            }
+
+            Assert.All(await reads, read => Assert.Null(read.Row));
+        }
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

@@ -103,7 +103,10 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
         // A read has no body, so its copies need no disposal.
         var copies = 0;
         return HedgedRead.SendAsync(
-            end => transport.Http.SendAsync(copies++ == 0 ? first : Request(call, endpoint, body: null, limits), end),
+            end =>
+                copies++ == 0
+                    ? transport.Http.SendAsync(first, end)
+                    : transport.Unpooled.SendAsync(Request(call, endpoint, body: null, limits), end),
             options.SilenceTimeout,
             options.Time,
             cancellation

@@ -11,7 +11,7 @@ internal static class HedgedRead
 
     /// <summary>Returns the first response, or throws the first failure.</summary>
     /// <param name="send">Sends one copy, and completes when the headers of its response have arrived.</param>
-    /// <param name="silence">How long to wait before the next copy.</param>
+    /// <param name="silence">The wait before the second copy. The third follows after half as long.</param>
     /// <param name="time">The clock.</param>
     /// <param name="cancellation">Cancels all copies.</param>
     internal static async Task<HttpResponseMessage> SendAsync(
@@ -30,7 +30,7 @@ internal static class HedgedRead
                 var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                 copies.Add((send(end.Token), end));
                 using var next = new CancellationTokenSource(
-                    copies.Count < MaxCopies ? silence : Timeout.InfiniteTimeSpan,
+                    copies.Count < MaxCopies ? silence / copies.Count : Timeout.InfiniteTimeSpan,
                     time
                 );
                 var any = Task.WhenAny(copies.Select(static copy => copy.Response));

@@ -24,6 +24,9 @@ internal sealed class Transport : IDisposable
 
     // Null with HTTP/2 or the user's own handler. Blocking calls then use the asynchronous connections.
     private readonly HttpMessageInvoker? _blocking;
+
+    // Null with the user's own handler.
+    private readonly HttpMessageInvoker? _unpooled;
     private readonly TokenSource? _tokens;
     private volatile bool _hasBlocked;
 
@@ -32,22 +35,31 @@ internal sealed class Transport : IDisposable
     {
         var handler = options.Handler;
         BlockingHandler? blocking = null;
+        SocketsHttpHandler? unpooled = null;
         if (handler is null)
         {
-            var sockets = Sockets(options);
+            var sockets = Sockets(options, Tls(options), ConnectionLifetime);
             handler = sockets;
+            unpooled = Sockets(options, sockets.SslOptions, TimeSpan.Zero);
             blocking = options.Http2 ? null : new BlockingHandler(sockets.SslOptions, options.ConnectTimeout);
         }
 
         _tokens = TokenSource.Of(options);
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
+        _unpooled = unpooled is null ? null : new HttpMessageInvoker(WithToken(unpooled));
 
         HttpMessageHandler WithToken(HttpMessageHandler inner) =>
             _tokens is null ? inner : new TokenRefreshHandler(inner, _tokens);
     }
 
     internal HttpMessageInvoker Http { get; }
+
+    /// <summary>
+    /// Opens a connection for each request. A balancer of TCP connections chooses a node only then, so any pooled
+    /// connection may lead to the node that is silent.
+    /// </summary>
+    internal HttpMessageInvoker Unpooled => _unpooled ?? Http;
 
     /// <summary>
     /// Whether any request has used a blocking connection. Probes of nodes then get their own threads, because such a
@@ -86,6 +98,7 @@ internal sealed class Transport : IDisposable
     {
         Http.Dispose();
         _blocking?.Dispose();
+        _unpooled?.Dispose();
     }
 
     /// <summary>Sets socket options that expose a dead or slow link.</summary>
@@ -160,16 +173,21 @@ internal sealed class Transport : IDisposable
         return files.Newest;
     }
 
-    private static SocketsHttpHandler Sockets(RaftClusterOptions options) =>
+    private static SslClientAuthenticationOptions Tls(RaftClusterOptions options) =>
         new()
         {
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
-                LocalCertificateSelectionCallback = Certificate(options) is { } newest
-                    ? (_, _, _, _, _) => newest()
-                    : null,
-            },
+            RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
+            LocalCertificateSelectionCallback = Certificate(options) is { } newest ? (_, _, _, _, _) => newest() : null,
+        };
+
+    private static SocketsHttpHandler Sockets(
+        RaftClusterOptions options,
+        SslClientAuthenticationOptions tls,
+        TimeSpan lifetime
+    ) =>
+        new()
+        {
+            SslOptions = tls,
             Proxy = new OutsideProxy(),
             AllowAutoRedirect = false,
             UseCookies = false,
@@ -177,6 +195,6 @@ internal sealed class Transport : IDisposable
             ConnectTimeout = options.ConnectTimeout,
             EnableMultipleHttp2Connections = true,
             ConnectCallback = ConnectAsync,
-            PooledConnectionLifetime = ConnectionLifetime,
+            PooledConnectionLifetime = lifetime,
         };
 }

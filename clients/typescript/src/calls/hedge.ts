@@ -18,7 +18,7 @@ export const hedged = (send: (signal: AbortSignal) => Promise<Response>, silence
         onAbort(signal, () => end.abort(signal.reason))
         ends.push(end)
         copies.push(send(end.signal).then(response => ({ end, response })))
-        first = await within(Promise.race(copies), copies.length < MAXIMUM_COPIES ? silence : Infinity)
+        first = await within(Promise.race(copies), copies.length < MAXIMUM_COPIES ? silence / copies.length : Infinity)
       }
       return first.response
     } finally {
