@@ -19,13 +19,17 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
     /// <summary>For each id of a site, the cluster that has made it.</summary>
     private readonly Dictionary<ulong, ulong> _clusterOfId = [];
 
-    /// <summary>For each origin of a site, the last mark that each of some other sites has.</summary>
-    public static IEnumerable<Stamp> WritesOf(SimulatedSite site, IEnumerable<SimulatedSite> others) =>
-        others
-            .SelectMany(other => other.Foremost.RowsOf(SystemTables.Versions, KeyRange.Prefix(_markKey)))
-            .SelectMany(record => VersionsIn(record).Seen.Origins)
-            .Where(write => SiteNames.AreOfOneSite(write.Origin, SiteNames.HashOf(site.Name) << 32))
-            .Select(static write => Stamp.At(write.Number, write.Origin));
+    /// <summary>For each row, the last write of each origin of a site that each of some other sites has.</summary>
+    public static IEnumerable<(string, byte[], Stamp)> WritesOf(
+        SimulatedSite site,
+        IEnumerable<SimulatedSite> others
+    ) =>
+        from other in others
+        from table in (string[])[SharedHistory.Newest, SharedHistory.Record, SharedHistory.Sums]
+        from row in other.Foremost.RowsOf(SystemTables.Versions, SharedRows.KeysOf(table))
+        from write in VersionsIn(row).Seen.Origins
+        where SiteNames.AreOfOneSite(write.Origin, SiteNames.HashOf(site.Name) << 32)
+        select (table, SharedRecord.KeyOf(row.Value).ToArray(), Stamp.At(write.Number, write.Origin));
 
     /// <summary>Checks the revisions that a node has just applied.</summary>
     public void Run(SiteNode node, long revisionBefore)
@@ -88,11 +92,13 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
         }
 
         var revision = rows.Position.Revision;
-        var seen = SharedRows.Read(rows, SharedHistory.Marks, "a"u8.ToArray(), revision, baseOrigin: 1).Versions.Seen;
-        var folded = SharedRows.Forgotten(rows, SharedHistory.Marks, revision);
-        foreach (var write in site.OwedWrites.Where(write => !seen.Has(write) && !folded.Has(write)))
+        foreach (var (table, key, write) in site.OwedWrites)
         {
-            world.Fail($"{site} returns to its origin without its lost write {Show(write)}, which another site has");
+            var seen = SharedRows.Read(rows, table, key, revision, baseOrigin: 1).Versions.Seen;
+            world.Require(
+                seen.Has(write) || SharedRows.Forgotten(rows, table, revision).Has(write),
+                $"{site} returns to its origin without its lost write {Show(write)} of {table}, which another site has"
+            );
         }
     }
 

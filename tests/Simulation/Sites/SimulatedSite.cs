@@ -49,7 +49,7 @@ internal sealed class SimulatedSite
     public bool HasStrictHomes { get; }
 
     /// <summary>Its writes that other sites had when it last went back, until all sites are equal again.</summary>
-    public List<Stamp> OwedWrites { get; } = [];
+    public List<(string Table, byte[] Key, Stamp Stamp)> OwedWrites { get; } = [];
 
     public List<SiteNode> Nodes { get; }
 

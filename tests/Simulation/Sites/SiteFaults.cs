@@ -27,6 +27,9 @@ internal sealed class SiteFaults(
 
     private Task _recovery = Task.CompletedTask;
 
+    /// <summary>Every third seed has rollbacks and no restores, because a restore announces itself.</summary>
+    private bool FocusesOnRollbacks => _world.Seed % 3 == 2;
+
     /// <summary>Injects faults for some time. The time for which the sites settle in between does not count.</summary>
     public async Task RunAsync(TimeSpan time)
     {
@@ -48,7 +51,7 @@ internal sealed class SiteFaults(
             MoveHome,
         ];
         var brief = Array.FindAll(all, _ => _world.Chance(0.6));
-        var goesBack = _world.Chance(0.5);
+        var goesBack = FocusesOnRollbacks || _world.Chance(0.5);
         while (time > TimeSpan.Zero)
         {
             var pause = _world.Between(200, 4000);
@@ -132,7 +135,8 @@ internal sealed class SiteFaults(
     /// <summary>Sets the folders of a site back, or restores it to the revision of that moment.</summary>
     private async Task GoBackAsync(SimulatedSite site)
     {
-        var (length, isRestore) = (_world.Random.Next(_oldest[site], site.Log.MaxApplied + 1), _world.Chance(0.4));
+        var length = _world.Random.Next(_oldest[site], site.Log.MaxApplied + 1);
+        var isRestore = !FocusesOnRollbacks && _world.Chance(0.5);
         _world.Note($"{site} is {(isRestore ? "restored" : "set back")} from entry {site.Log.MaxApplied} to {length}");
         site.Nodes.ForEach(node => _nodes.Kill(node, _world.Between(200, 3000)));
         await _world.DelayAsync(1, 2);
