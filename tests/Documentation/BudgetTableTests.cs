@@ -119,7 +119,7 @@ public sealed class BudgetTableTests
     /// <summary>Finds the table by its first cell. <c>RAFT_REWRITE_GOLDEN=1</c> writes it.</summary>
     private static void AssertPageHas(string table)
     {
-        var path = Path.Combine(Repository.Root, "docs/operate/memory.md");
+        var path = Path.Combine(Repository.Root, "docs/internals/memory.md");
         var page = File.ReadAllText(path);
         var start = page.IndexOf(table[..(table.IndexOf('|', 1) + 1)], StringComparison.Ordinal);
         var end = page.IndexOf("\n\n", start, StringComparison.Ordinal) + 1;
