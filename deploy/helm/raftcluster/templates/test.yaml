@@ -18,7 +18,7 @@ spec:
   containers:
     - name: test
       {{- include "raftcluster.container" . | nindent 6 }}
-      command: [sh, -ec, "raftctl list helm-test/ --timeout=1m; raftctl status"]
+      command: [sh, -ec, "raftctl list --prefix helm-test/ --timeout=1m; raftctl status"]
       env:
         - name: RAFT_ENDPOINTS
           value: {{ include "raftcluster.scheme" . }}://{{ include "raftcluster.serviceHost" . }}:8001
