@@ -164,11 +164,9 @@ describe('a cluster that is restored from that archive', () => {
     assert.equal(await kubelet.raftctl(2, 'get greeting'), 'hello')
   })
 
-  test('two renderings switch it to TLS, with the certificate that the Job has issued', async () => {
-    // An apply would leave the archive's variables, which belong to Helm.
-    await release.deploy({ image, tls: { enabled: false } })
+  test('two upgrades switch it to TLS', async () => {
     for (const tls of [{ optional: true }, {}]) {
-      await release.sync({ image, tls, initialReplicas: 0 })
+      await release.deploy({ image, tls })
       await restartInTurn(2, 1, 0)
     }
     const token = decode(await release.get('Secret', 'raftcluster-admin'), 'token')
