@@ -31,6 +31,7 @@ internal static partial class BenchCommand
             Regions(),
             BetweenSites(),
             MergedRows(),
+            Sessions(),
             OfDevices(),
             OfBacklog(),
             Documents(),

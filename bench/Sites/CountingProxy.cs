@@ -11,6 +11,9 @@ internal sealed class CountingProxy : IDisposable
 
     public long Bytes => Interlocked.Read(ref _bytes);
 
+    /// <summary>How long it holds what it has read. That suits short messages only.</summary>
+    public TimeSpan Delay { get; init; }
+
     /// <returns>The proxy's URL.</returns>
     public string Start(IPEndPoint server)
     {
@@ -48,6 +51,7 @@ internal sealed class CountingProxy : IDisposable
         while (await from.ReadAsync(buffer) is > 0 and var length)
         {
             Interlocked.Add(ref _bytes, length);
+            await Task.Delay(Delay);
             await to.WriteAsync(buffer.AsMemory(0, length));
         }
     }

@@ -107,6 +107,15 @@ internal enum Promise
 
     /// <summary>With the same live data, memory, files and the time of a start level off.</summary>
     AgeCostsNothing,
+
+    /// <summary>A user reads her own acknowledged writes, at any site.</summary>
+    ReadYourWrites,
+
+    /// <summary>A user reads all that she has read before, at any site.</summary>
+    MonotonicReads,
+
+    /// <summary>Whoever reads a write also reads all that its writer had written or read, at any site.</summary>
+    ConsistentPrefix,
 }
 
 /// <summary>A violation of a guarantee, found by a check.</summary>

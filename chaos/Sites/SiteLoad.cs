@@ -8,6 +8,7 @@ namespace RaftCluster.Chaos.Sites;
 internal sealed class SiteLoad(
     IReadOnlyList<Site> sites,
     IReadOnlyList<SiteWorker> workers,
+    SiteUsers users,
     SiteHistory history,
     Random seeds
 )
@@ -30,7 +31,7 @@ internal sealed class SiteLoad(
     /// <summary>Its rows are written at the first site.</summary>
     public const string Home = "home";
 
-    /// <summary>The harness writes its rows, to see how far a link has come.</summary>
+    /// <summary>The harness writes its rows, to see how far a link has come. So do the users.</summary>
     public const string Marks = "marks";
 
     /// <summary>One in this many transactions also puts its id into a map.</summary>
@@ -83,6 +84,7 @@ internal sealed class SiteLoad(
             .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => LiveAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
+            .. users.Steps.Select(step => RepeatAsync(step, end.Token)),
             .. workers.Select(worker => RepeatAsync(_ => worker.WorkAsync(), end.Token)),
         ];
         try

@@ -20,6 +20,9 @@ internal static class SitesCommand
         "break-ties-by-arrival",
         "sum-as-a-value",
         "keep-the-old-site-id",
+        "read-without-other-sites",
+        "token-omits-reads",
+        "write-without-other-sites",
     ];
 
     /// <summary>Creates it.</summary>

@@ -45,7 +45,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         await ShareAsync(links);
         _workers.AddRange(_sites.Select(static site => new SiteWorker(site)));
         await Task.WhenAll(_workers.Select(static worker => worker.SubscribeAsync()));
-        var load = new SiteLoad(_sites, _workers, _history, new Random(_chance.Next()));
+        var users = new SiteUsers(_sites);
+        var load = new SiteLoad(_sites, _workers, users, _history, new Random(_chance.Next()));
         var second = _sites[1];
         List<(string Name, Func<long, Task> Do)> acts =
         [
@@ -55,7 +56,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
                 $"{second.Name} is away until the history is dropped",
                 _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))
             ),
-            ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
+            ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links, users)),
             ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
             ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
             ($"{second.Name} is recovered", _ => ReplaceAsync(links, second.RecoverAsync)),
@@ -71,7 +72,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             console.WriteLine(name);
             var since = _history.Now;
             await load.DuringAsync(() => act(since));
-            if (await JudgeAsync() is { Count: > 0 } broken)
+            if (await JudgeAsync(users) is { Count: > 0 } broken)
             {
                 return broken;
             }
@@ -212,12 +213,13 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     }
 
     /// <summary>The site writes rows again whose last writes it has lost, before it can notice that.</summary>
-    private async Task SetBackAsync(SiteLinks links)
+    private async Task SetBackAsync(SiteLinks links, SiteUsers users)
     {
         var site = _sites[1];
         await site.CopyFoldersAsync();
         await Task.Delay(_act, stop);
         var since = await ReplicateAsync(site);
+        users.IsInDoubt = true;
         await IsolateAsync(links, () => site.SetBackAsync(() => _history.Lose(site.Name, since)));
     }
 
@@ -278,7 +280,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         _history.Lose(site.Name, since);
     }
 
-    private async Task<List<Violation>> JudgeAsync()
+    private async Task<List<Violation>> JudgeAsync(SiteUsers users)
     {
         await File.WriteAllLinesAsync(
             Path.Combine(options.Folder, "writes.txt"),
@@ -325,6 +327,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             }
         }
 
+        broken.AddRange(await users.JudgeAsync());
         var pictures = await Task.WhenAll(Alive.Select(SitePicture.ReadAsync));
         var done = _history.Writes.Where(static write => write.Fate == Fate.Done).ToList();
         var (transactions, conflicts) = (
@@ -335,13 +338,14 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         console.WriteLine(
             $"  judged: {done.Count - transactions - anew} contested writes, {conflicts} versions in conflict, "
                 + $"{transactions} transactions, "
-                + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home"
+                + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home, "
+                + $"{users.ReadsAfterMoves} reads after a move"
         );
         broken.AddRange(SiteChecks.Of(_history, pictures));
         SiteChecks.NoteGone(_history, pictures);
         broken.AddRange(_return is null ? [] : await _return.JudgeAsync());
         _return = null;
-        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty)
+        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty && users.ReadsAfterMoves > 0)
             ? broken
             : throw new HarnessException("too little happened to prove anything");
     }

@@ -54,9 +54,21 @@ public static class SiteMutants
     /// <summary>The ids of events do not depend on timelines.</summary>
     public const string RepeatEventIds = "repeat-event-ids";
 
+    /// <summary>A read does not wait for what its session has seen at other sites.</summary>
+    public const string ReadWithoutSites = "read-without-other-sites";
+
+    /// <summary>A write does not wait for that.</summary>
+    public const string WriteWithoutSites = "write-without-other-sites";
+
+    /// <summary>A read returns the session token that it was sent.</summary>
+    public const string TokenOmitsReads = "token-omits-reads";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
+        ReadWithoutSites,
+        WriteWithoutSites,
+        TokenOmitsReads,
         ForwardAsOwn,
         ClaimSeenAll,
         TimeWithoutStep,

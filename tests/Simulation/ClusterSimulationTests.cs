@@ -33,6 +33,7 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
         var report = await RunTwiceAsync(SimulationProcess.Sites);
 
         Assert.Matches("[1-9][0-9]* deltas", report);
+        Assert.Matches("[1-9][0-9]* reads after a move", report);
 
         // A single seed may have too few unfinished events for that.
         if (Runs > 1)

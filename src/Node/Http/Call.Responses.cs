@@ -24,6 +24,13 @@ internal sealed partial class Call
         Response.StatusCode = status;
         var (seen, others) = _options is null ? SessionOfRejected() : (_options.Session, _options.OtherSites);
         api.Headers.Set(Response.Headers, api.Sessions.At(revision, AppliedInTerm, LeaderMark), seen, others, IsFresh);
+#if CHAOS
+        if (!MayChange && StateMachine.Mutant.Is(StateMachine.SiteMutants.TokenOmitsReads))
+        {
+            Response.Headers[HeaderNames.Session] = Request.Headers[HeaderNames.Session];
+        }
+
+#endif
         if (Covers is not null && status is < StatusCodes.Status400BadRequest or StatusCodes.Status404NotFound)
         {
             Response.Headers[HeaderNames.Covers] = Covers;

@@ -7,6 +7,7 @@ internal sealed class SiteFaults(
     LinkedSites sites,
     SharedHistory history,
     SiteClients clients,
+    SimulatedUsers users,
     SiteAudit audit,
     Dictionary<SimulatedSite, SiteWorkers> workers
 )
@@ -91,6 +92,7 @@ internal sealed class SiteFaults(
         }
 
         await Task.WhenAll(workers.Values.Select(one => one.FinishAsync()));
+        await users.SettleAsync();
         clients.IsHomeInDoubt = false;
         clients.ChangeHomeRow();
     }

@@ -100,9 +100,12 @@ internal static class SitesRun
         }
 
         sites.All.ForEach(site => world.Start(() => sites.RepeatAsync(3000, site.Positions.SendOneAsync)));
-        var faults = new SiteFaults(sites, history, clients, audit, workers);
+        var users = new SimulatedUsers(sites, () => clients.IsHomeInDoubt);
+        users.Start();
+        var faults = new SiteFaults(sites, history, clients, users, audit, workers);
         await faults.RunAsync(_faultTime);
         await faults.SettleAsync();
+        Console.WriteLine($"{users.ReadsAfterMoves} reads after a move");
         await world.UntilAsync(() => audit.FindTombstone() ?? audit.FindGrownRow());
         await audit.RunAsync();
     }

@@ -33,6 +33,11 @@ internal sealed class SiteWaits(NodeServices node)
     public bool IsNeeded(RequestContext request, string table) =>
         request.Options is { OtherSites: { } seen } options
         && (options.Consistency != ReadConsistency.Local || request.MayChange)
+#if CHAOS
+        && !StateMachine.Mutant.Is(
+            request.MayChange ? StateMachine.SiteMutants.WriteWithoutSites : StateMachine.SiteMutants.ReadWithoutSites
+        )
+#endif
         && node.Sessions.Progress is var progress
         && progress.FindMissing(seen.Positions, table) is not null
         // A table that is unknown here may have been made at one of those sites.

@@ -1,0 +1,48 @@
+using System.CommandLine;
+using RaftCluster.Bench.Pairs;
+using RaftCluster.Bench.Sites;
+
+namespace RaftCluster.Bench;
+
+/// <content>Sessions that move between two sites.</content>
+internal static partial class BenchCommand
+{
+    private static Command Sessions()
+    {
+        var nodes = Number("--nodes", "How many nodes a site has. With several, followers are asked.", 1, 1, 7);
+        var pairs = Number("--pairs", "How many rounds of reads run with a token and without.", 40, Ratio.FewestPairs, 1000);
+        var moves = Number("--moves", "How many waits of each kind are measured.", 50, 1, 10_000);
+        var (folder, program) = RecoveryOptions();
+        var command = new Command("sessions", "Measures what a session token of another site costs a read.")
+        {
+            nodes,
+            pairs,
+            moves,
+            folder,
+            program,
+        };
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(async () =>
+                {
+                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
+                    Directory.CreateDirectory(data);
+                    try
+                    {
+                        var node = parsed.GetValue(program) ?? Repository.Node();
+                        await using var run = new SessionsRun(node, data, parsed.GetValue(nodes), stop);
+                        await run.StartAsync();
+                        await run.MeasureCostAsync(parsed.GetValue(pairs));
+                        await run.MeasureWaitsAsync(parsed.GetValue(moves));
+                    }
+                    finally
+                    {
+                        Directory.Delete(data, recursive: true);
+                    }
+
+                    return 0;
+                })
+        );
+        return command;
+    }
+}
