@@ -140,4 +140,4 @@ public abstract record Proposal
 /// <summary>What a follower needs for the session token of a revision that it has not applied yet.</summary>
 /// <param name="SharedRevision">A revision after which the leader has changed nothing that other sites need.</param>
 /// <param name="Time">The time of the leader's log.</param>
-public readonly record struct LeaderMark(long SharedRevision, long Time);
+public sealed record LeaderMark(long SharedRevision, long Time);

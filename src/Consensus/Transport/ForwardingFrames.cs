@@ -176,7 +176,7 @@ internal static class ForwardingFrames
             responses[at] = batch;
         }
 
-        LeaderMark? leader = reader.Remaining > 0 ? new LeaderMark(reader.Int64(), reader.Int64()) : null;
+        var leader = reader.Remaining > 0 ? new LeaderMark(reader.Int64(), reader.Int64()) : null;
         foreach (var batch in responses)
         {
             foreach (var response in batch ?? [])

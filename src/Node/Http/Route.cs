@@ -266,9 +266,16 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
                 : handler(call)
         );
 
-    // The handler rejects a name that is not valid.
-    private static string TableOf(Call call) =>
-        TablePath.Read(call, out var table) is null ? table : TableNames.KeyValue;
+    // The handler rejects a name that is not valid. A usual one has no escapes, and needs no copy.
+    private static string TableOf(Call call)
+    {
+        if (TableNames.IsValid(call.TableText))
+        {
+            return call.TableText;
+        }
+
+        return TablePath.Read(call, out var table) is null ? table : TableNames.KeyValue;
+    }
 
     // A write with If-Match or If-None-Match compares a row, so the caller's limit on reads applies too.
     private Problem? AdmitConditionalWrite(Call call) =>

@@ -33,13 +33,13 @@ internal static class Coverage
             return null;
         }
 
-        var asksHome = request.Options.Site == SiteChoice.Home;
-        if (request.MayChange && !asksHome)
+        if (request.Options.Site != SiteChoice.Home)
         {
-            return null;
+            return request.MayChange ? null : ThisSite;
         }
 
-        var hasHomes = RequestRouter.Find(request.Node, table)?.Definition.Homes.IsEmpty == false;
-        return asksHome && hasHomes && mayGoToHome ? null : ThisSite;
+        return mayGoToHome && RequestRouter.Find(request.Node, table) is { Definition.Homes.IsEmpty: false }
+            ? null
+            : ThisSite;
     }
 }

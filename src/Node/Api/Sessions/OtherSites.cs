@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 
@@ -7,4 +8,26 @@ namespace RaftCluster.Node.Api;
 /// <param name="Positions">What the session has seen at each.</param>
 /// <param name="Text">Their tokens, which the response repeats after this site's own.</param>
 /// <param name="HasJustArrived">Whether the session's last response came from another site.</param>
-internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, bool HasJustArrived);
+internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, bool HasJustArrived)
+{
+    /// <summary>Adds a site's newest token in place of its earlier one. One of an earlier release adds nothing.</summary>
+    public static OtherSites? With(string text, OtherSites? known)
+    {
+        const int Length = SessionToken.SiteTextLength;
+        if (!SessionToken.TryParse(text, out var token) || token.Site.Lineage == 0)
+        {
+            return known;
+        }
+
+        var others = (known?.Positions ?? [])
+            .Select((position, at) => (Position: position, Text: known!.Text.Substring(at * Length, Length)))
+            .Where(other => other.Position.Lineage != token.Site.Lineage)
+            .Take(SitesDefinition.MaxSites - 2)
+            .ToList();
+        return new OtherSites(
+            [token.Site, .. others.Select(static other => other.Position)],
+            text + string.Concat(others.Select(static other => other.Text)),
+            known?.HasJustArrived == true
+        );
+    }
+}

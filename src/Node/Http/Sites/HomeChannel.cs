@@ -65,6 +65,12 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     public ValueTask RelayAsync(HomeReply reply)
     {
         var response = (HomeResponse)reply;
+        if (response is { Outcome: HomeOutcome.Done or HomeOutcome.Absent, Session: { } session })
+        {
+            // The client now sees what may not have arrived here, so its later reads must wait for that.
+            call.Options.OtherSites = OtherSites.With(session, call.Options.OtherSites);
+        }
+
         call.SetHeaders(response.Status, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ContentType = response.ContentType;

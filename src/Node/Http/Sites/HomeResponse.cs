@@ -23,6 +23,9 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     /// <summary>The header with the number of the row's other concurrent versions; null if it is missing.</summary>
     public string? Conflicts { get; private init; }
 
+    /// <summary>The site's session token; null if it is missing.</summary>
+    public string? Session { get; private init; }
+
     /// <summary>The body of a successful write; otherwise null.</summary>
     public JsonObject? Json { get; private init; }
 
@@ -49,6 +52,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
             Conflicts = response.Headers.TryGetValues(HeaderNames.Conflicts, out var conflicts)
                 ? conflicts.First()
                 : null,
+            Session = response.Headers.TryGetValues(HeaderNames.Session, out var session) ? session.First() : null,
             RowRevision = tag ?? 0,
             Lease = response.Headers.TryGetValues(HeaderNames.Lease, out var lease)
                 ? Numbers.Read(lease.First(), min: 1, max: long.MaxValue) ?? 0

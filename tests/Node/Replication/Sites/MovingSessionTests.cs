@@ -131,6 +131,20 @@ public sealed class MovingSessionTests
     }
 
     [Fact]
+    public async Task Read_that_the_home_has_served_is_part_of_the_session()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, us);
+
+        var absent = await us.GetAsync(Row, "Raft-Site: home");
+
+        Assert.True(SessionToken.TryParse(absent["Raft-Session"].AsSpan(OneSite), out var ofHome));
+        Assert.Equal((404, OwnOf(eu).Lineage), (absent.Status, ofHome.Site.Lineage));
+        Assert.Equal(404, (await us.GetAsync(Row, Of(absent))).Status);
+    }
+
+    [Fact]
     public async Task Table_that_the_other_site_has_just_made_is_waited_for()
     {
         await using var eu = await StartAsync("eu");
