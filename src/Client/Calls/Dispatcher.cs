@@ -375,8 +375,10 @@ internal sealed class Dispatcher(
     {
         if (attempt is Attempt.Responded response)
         {
+            // An error may repeat another site's token, beside a revision of its own site.
+            var isRepeated = response.Problem is { Code: not "absent" } && response.Headers.Session == call.Session;
             (call.Tracker ?? session).Observe(
-                response.Headers.Session,
+                isRepeated ? null : response.Headers.Session,
                 response.Headers.Revision,
                 call.AdvancesSession && ((int)response.Status < 400 || response.Problem?.Code is "absent"),
                 SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)

@@ -24,6 +24,12 @@ internal sealed partial class Call
         Response.StatusCode = status;
         var (seen, others) = _options is null ? SessionOfRejected() : (_options.Session, _options.OtherSites);
         api.Headers.Set(Response.Headers, api.Sessions.At(revision, AppliedInTerm, LeaderMark), seen, others, IsFresh);
+        if (others?.Arrival is { } arrival && ShowsNothing(status))
+        {
+            // With this site's token, a retry would pass off the other site's revisions as this one's.
+            Response.Headers[HeaderNames.Session] = arrival;
+        }
+
 #if CHAOS
         if (!MayChange && StateMachine.Mutant.Is(StateMachine.SiteMutants.TokenOmitsReads))
         {
@@ -42,6 +48,14 @@ internal sealed partial class Call
             Response.Headers[HeaderNames.Replayed] = "true";
         }
     }
+
+    private static bool ShowsNothing(int status) =>
+        status
+            is StatusCodes.Status400BadRequest
+                or StatusCodes.Status401Unauthorized
+                or StatusCodes.Status403Forbidden
+                or StatusCodes.Status429TooManyRequests
+                or StatusCodes.Status503ServiceUnavailable;
 
     /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
     private (SessionToken Own, OtherSites? Others) SessionOfRejected() =>

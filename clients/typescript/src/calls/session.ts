@@ -63,7 +63,9 @@ export class Session {
    */
   observe(headers: Headers, isFresh: boolean): void {
     const token = headers.get('Raft-Session')
-    if (!token) return
+
+    // An error may repeat another site's token, beside a revision of its own site.
+    if (!token || (token === this.#token && !isFresh)) return
     const revision = Number(headers.get('Raft-Revision'))
 
     // The token of an empty node lacks the mark.

@@ -35,6 +35,7 @@ internal static class ConflictRequests
             return;
         }
 
+        request.Covers = Coverage.AsksForAllWrites(request) ? Coverage.Of(request, name, mayGoToHome: false) : null;
         var table = RequestRouter.Find(request.Node, name);
         if (CheckTable(request, name, table) is not null)
         {

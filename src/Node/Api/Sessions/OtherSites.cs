@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>The part of a request's session token that other sites have issued.</summary>
 /// <param name="Positions">What the session has seen at each.</param>
 /// <param name="Text">Their tokens, which the response repeats after this site's own.</param>
-/// <param name="HasJustArrived">Whether the session's last response came from another site.</param>
-internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, bool HasJustArrived)
+/// <param name="Arrival">The request's whole token, if another site has issued it; otherwise null.</param>
+internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, string? Arrival)
 {
     /// <summary>Adds a site's newest token in place of its earlier one. One of an earlier release adds nothing.</summary>
     public static OtherSites? With(string text, OtherSites? known)
@@ -27,7 +27,7 @@ internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string
         return new OtherSites(
             [token.Site, .. others.Select(static other => other.Position)],
             text + string.Concat(others.Select(static other => other.Text)),
-            known?.HasJustArrived == true
+            known?.Arrival
         );
     }
 }

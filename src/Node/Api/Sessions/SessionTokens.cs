@@ -180,7 +180,7 @@ internal sealed class SessionTokens(NodeServices node)
         return new OtherSites(
             ImmutableArray.Create(positions[..count]),
             new string(kept[..(count * Length)]),
-            hasJustArrived
+            hasJustArrived ? text : null
         );
     }
 

@@ -22,7 +22,7 @@ internal sealed class SiteWaits(NodeServices node)
     /// <summary>Rejects what means something else at the site from which the session has just come.</summary>
     /// <returns>The error; null if the session's last response came from this site.</returns>
     public static Problem? RejectIfJustArrived(RequestContext request, string what) =>
-        request.Options.OtherSites is { HasJustArrived: true }
+        request.Options.OtherSites is { Arrival: not null }
             ? Problem.Malformed(
                 HeaderNames.Session,
                 $"{HeaderNames.Session} is of another site, and {what} holds at one site only; nothing was done"

@@ -37,9 +37,9 @@ internal static class Transact
 
             // Check the caller's rate limits.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
-            if (problem is null && call.Options.OtherSites is not null)
+            if (problem is null && (call.Options.OtherSites is not null || Coverage.AsksForAllWrites(call)))
             {
-                problem = await call.Api.SiteWaits.WaitAsync(call, input!.Tables().Select(static named => named.Table));
+                problem = await WaitForOtherSitesAsync(call, input!);
             }
 
             if (problem is null && input!.HasReads)
@@ -82,6 +82,19 @@ internal static class Transact
             && call.Api.Budgets.Responses.IsFull
             && TransactionResults.BytesOfRows(result.Outcome) > MemoryBudget.MaxSmallSize;
         return mustWaitForMemory ? WriteWhenMemoryIsFreeAsync(call, result) : WriteNowAsync(call, result, view);
+    }
+
+    /// <summary>Waits for what the session has seen at other sites, and notes what the response covers.</summary>
+    private static ValueTask<Problem?> WaitForOtherSitesAsync(Call call, TransactionInput input)
+    {
+        call.OnlyReads = TransactionQuery.AppliesTo(call, input);
+        var tables = input.Tables().Select(static named => named.Table).ToList();
+        if (Coverage.AsksForAllWrites(call))
+        {
+            call.Covers = tables.Select(table => Coverage.Of(call, table, mayGoToHome: call.MayChange)).FirstOrDefault(static covers => covers is not null);
+        }
+
+        return call.Api.SiteWaits.WaitAsync(call, tables);
     }
 
     /// <summary>Rejects a header such as <c>If-Match</c>; null if the request has none.</summary>

@@ -13,6 +13,7 @@ public sealed class MovingSessionTests
     private const string Two = """{"sites":["eu","us"],"conflicts":"record"}""";
     private const string Three = """{"sites":["eu","us","asia"]}""";
     private const string Row = $"{Table}/rows/k";
+    private const string ReadOfRow = """{"then":[{"op":"get","table":"t","key":"k"}]}""";
     private const string Briefly = "Raft-Wait: 20ms";
     private const string Batches = "Accept: application/json";
     private const int OneSite = SessionToken.SiteTextLength;
@@ -25,7 +26,7 @@ public sealed class MovingSessionTests
         ("GET", "/v1/changes?table=t&from=0", null),
         ("GET", "/v1/changes?from=0", null),
         ("GET", "/v1/conflicts?table=t", null),
-        ("POST", "/v1/txn", """{"then":[{"op":"get","table":"t","key":"k"}]}"""),
+        ("POST", "/v1/txn", ReadOfRow),
         ("PUT", Row, """{"v":2}"""),
         ("POST", "/v1/txn", """{"then":[{"op":"put","table":"t","key":"k","value":{"v":3}}]}"""),
         ("POST", "/v1/batch", """{"items":[{"op":"put","table":"t","key":"k","value":{"v":4}}]}"""),
@@ -45,10 +46,12 @@ public sealed class MovingSessionTests
             var late = await us.SendAsync(verb, target, body, session, Briefly, Batches);
             Assert.Equal((target, 503, "not-caught-up", "not-applied"), (target, late.Status, late.Code, late.Outcome));
             Assert.Contains("the site eu", late.Text, StringComparison.Ordinal);
-            Assert.EndsWith(session[^OneSite..], Of(late), StringComparison.Ordinal);
+            Assert.Equal(session, Of(late));
         }
 
         Assert.Equal(404, (await us.GetAsync(Row, session, "Raft-Consistency: local")).Status);
+        var onlyReads = await us.SendAsync("POST", "/v1/txn", ReadOfRow, session, "Raft-Consistency: local");
+        Assert.Equal(200, onlyReads.Status);
         Assert.Equal(201, (await us.PutAsync("unshared", "v", session)).Status);
 
         var waiting = us.GetAsync(Row, session, "Raft-Consistency: session");
@@ -208,9 +211,12 @@ public sealed class MovingSessionTests
         await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
 
-        var rejected = await us.SendAsync(verb, target, body, Of(await eu.SendAsync("PUT", Row, "{}")));
+        var session = Of(await eu.SendAsync("PUT", Row, "{}"));
 
-        Assert.Equal((400, "Raft-Session"), (rejected.Status, rejected.Field));
+        var rejected = await us.SendAsync(verb, target, body, session);
+
+        // A retry with the response's token is rejected again.
+        Assert.Equal((400, "Raft-Session", session), (rejected.Status, rejected.Field, Of(rejected)));
     }
 
     [Fact]
@@ -252,6 +258,7 @@ public sealed class MovingSessionTests
     [InlineData(Two, Row, "site=home", "this-site")]
     [InlineData(Two, Row, "consistency=session", null)]
     [InlineData(Two, Row, "", null)]
+    [InlineData(Two, "/v1/conflicts", "table=t&consistency=linearizable", "this-site")]
     [InlineData("{}", Row, "consistency=linearizable&site=home", null)]
     [InlineData(
         """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""",
@@ -265,6 +272,17 @@ public sealed class MovingSessionTests
         await eu.WriteAsync("PUT", Table, table);
 
         Assert.Equal(covers, (await eu.GetAsync($"{path}?{query}"))["Raft-Covers"]);
+    }
+
+    [Fact]
+    public async Task Transaction_that_reads_says_that_it_covers_only_this_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Table, Two);
+
+        var read = await eu.SendAsync("POST", "/v1/txn?consistency=linearizable", ReadOfRow);
+
+        Assert.Equal((200, "this-site"), (read.Status, read["Raft-Covers"]));
     }
 
     private static string Of(Answer response) => $"Raft-Session: {response["Raft-Session"]}";
