@@ -57,7 +57,9 @@ internal sealed class SessionsRun(string program, string folder, int nodes, Canc
             FormattableString.Invariant(
                 $"a read that need not wait: {Statistics.Median(rounds.Select(static one => one.Before)):N1} µs without a token"
             )
-                + FormattableString.Invariant($", {ratio.Mean:N3} times that with one ({ratio.Low:N3} to {ratio.High:N3})")
+                + FormattableString.Invariant(
+                    $", {ratio.Mean:N3} times that with one ({ratio.Low:N3} to {ratio.High:N3})"
+                )
         );
 
         byte[] Request(string header) =>

@@ -345,7 +345,9 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         SiteChecks.NoteGone(_history, pictures);
         broken.AddRange(_return is null ? [] : await _return.JudgeAsync());
         _return = null;
-        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty && users.ReadsAfterMoves > 0)
+        return
+            broken.Count > 0
+            || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty && users.ReadsAfterMoves > 0)
             ? broken
             : throw new HarnessException("too little happened to prove anything");
     }

@@ -82,6 +82,13 @@ internal sealed record Failure(
                         + "'raftctl status' shows which voter lags, or is away.",
                 late.Outcome
             ),
+            RaftClusterException { Problem: { Status: 400, Field: "Raft-Session" } } ended => new(
+                ExitCodes.Rejected,
+                ended.Code ?? "refused",
+                ended.Message,
+                "With --session-file or RAFT_SESSION_FILE, empty that file to start a new session.",
+                ended.Outcome
+            ),
             RaftClusterException { Problem.Status: 404 } absent => new(
                 ExitCodes.NotFound,
                 absent.Code ?? "absent",
@@ -157,6 +164,9 @@ internal sealed record Failure(
             { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
                 + "'raftctl token set' changes a token's limits.",
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
+            { Code: "not-caught-up", Detail: { } detail }
+                when detail.Contains("at the site", StringComparison.Ordinal) =>
+                "The session waits for another site; 'raftctl site list' shows the links.",
             // Without the code rate-limited, the response is from something else, such as a proxy.
             { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
             _ => "A majority of the nodes must run; 'raftctl status' shows which do.",

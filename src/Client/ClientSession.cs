@@ -8,10 +8,18 @@ namespace RaftCluster.Client;
 /// <remarks>If a cluster rejects the token, as after a restore, the call starts a new session.</remarks>
 public sealed class ClientSession
 {
+    private const int MaxLength = 4096;
+
     /// <summary>Starts or continues a session.</summary>
-    /// <param name="token">An earlier <see cref="Token"/>, as from a cookie; null or empty for a new session.</param>
-    /// <exception cref="ArgumentException">It has a character that a header can't carry.</exception>
-    public ClientSession(string? token = null) => Tracker.Token = HeaderText.OrNone(token, "The session token");
+    /// <param name="token">
+    /// An earlier <see cref="Token"/>, as from a cookie. Null, or a text that can be no token, starts a new session.
+    /// </param>
+    public ClientSession(string? token = null)
+    {
+        var text = token?.Trim() ?? "";
+        var mayBeToken = text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_');
+        Tracker.Token = mayBeToken && text.Length is > 0 and <= MaxLength ? text : null;
+    }
 
     /// <summary>Its newest token; null before its first response. A cookie or a URL takes it unescaped.</summary>
     public string? Token => Tracker.Token;

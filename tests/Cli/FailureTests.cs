@@ -20,4 +20,27 @@ public sealed class FailureTests
         Assert.Equal(ExitCodes.Unavailable, failure.ExitCode);
         Assert.StartsWith(hint, failure.Hint, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void Hints_of_a_session_name_the_links_and_its_file()
+    {
+        var late = new Problem
+        {
+            Status = 503,
+            Code = "not-caught-up",
+            Detail = "what it has seen at the site eu",
+        };
+        var ended = new Problem
+        {
+            Status = 400,
+            Code = "malformed",
+            Field = "Raft-Session",
+        };
+
+        var ofLate = Failure.Of(new ClusterUnavailableException(late, endpoint: null));
+        var ofEnded = Failure.Of(new RaftClusterException(ended, endpoint: null));
+
+        Assert.Contains("raftctl site list", ofLate?.Hint, StringComparison.Ordinal);
+        Assert.Contains("empty that file", ofEnded?.Hint, StringComparison.Ordinal);
+    }
 }

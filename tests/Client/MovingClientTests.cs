@@ -87,6 +87,26 @@ public sealed class MovingClientTests : IAsyncLifetime
         Assert.Equal((await _us.GetAsync("/v1/kv/a"))["Raft-Session"], session.Token);
     }
 
+    [Theory]
+    [InlineData("é")]
+    [InlineData("a\nb")]
+    public void Cookie_that_can_be_no_token_starts_a_new_session(string cookie) =>
+        Assert.Null(new ClientSession(cookie).Token);
+
+    [Fact]
+    public async Task Write_with_a_bare_fence_does_not_drop_a_session_that_has_moved()
+    {
+        var ada = new ClientSession();
+        await _atEu.Table("t").PutAsync("k", _first, new() { Session = ada }, Cancellation);
+        var options = new WriteOptions { Session = ada, Fences = [new Fence("job", 2)] };
+
+        var rejected = await Assert.ThrowsAnyAsync<RaftClusterException>(() =>
+            _atUs.Table("t").PutAsync("k", _first, options, Cancellation)
+        );
+
+        Assert.Equal("Raft-Session", rejected.Problem?.Field);
+    }
+
     [Fact]
     public async Task Web_service_of_the_manual_carries_the_session_in_a_cookie()
     {

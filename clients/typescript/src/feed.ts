@@ -53,7 +53,7 @@ export async function* follow<T>(
     const reply = await connect(dispatcher, {
       method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
       headers: { Accept: 'application/x-ndjson; session=true', 'Raft-Session': next || resume ? history : undefined },
-      timeout: Infinity, waits: HEARTBEAT, hasProgress: true, owner,
+      timeout: Infinity, waits: HEARTBEAT, hasProgress: true, owner, waitsForSites: !next && !resume,
     }).catch((error: unknown) => {
       if (resume === undefined || !rejectsResume(error)) throw error
       resume = undefined

@@ -76,7 +76,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             // A node rejects a fence beside the token of another site, so that needs the grant's token before it.
             Session = grantSession is not null
                 ? SessionTracker.WithOtherSites(grantSession, ofOtherSites)
-                : (write.Fences.IsDefaultOrEmpty ? ofOtherSites : null),
+                : (write.Fences.IsDefaultOrEmpty || write.Session is not null ? ofOtherSites : null),
             Tracker = write.Session?.Tracker,
             MayDropSession = ofOtherSites is not null && write.Fences.IsDefaultOrEmpty,
             IsFenced = grantSession is not null,
@@ -145,10 +145,10 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         return null;
     }
 
-    /// <summary>The token for a call that may be about a shared table, if its session may have been elsewhere.</summary>
+    /// <summary>The token for a call about a table, if its session may have seen more than the node.</summary>
     private string? TokenOfOtherSites(ClientSession? specified, string target)
     {
-        var token = specified is null ? session.TokenOfOtherSites : specified.Tracker.TokenOfSites;
+        var token = specified is null ? session.TokenOfOtherSites : specified.Token;
         return token is not null && Array.Exists(_ofTables, root => target.StartsWith(root, StringComparison.Ordinal))
             ? token
             : null;

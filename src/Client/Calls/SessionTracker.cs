@@ -55,9 +55,6 @@ internal sealed class SessionTracker
             ? held.Token
             : null;
 
-    /// <summary>The token, if a site has issued it; otherwise null.</summary>
-    internal string? TokenOfSites => Token is { } token && IsOfSites(token) ? token : null;
-
     /// <summary>Whether two sites have issued two tokens.</summary>
     internal static bool AreOfTwoSites(string one, string other) =>
         IsOfSites(one) && IsOfSites(other) && !one.AsSpan()[_site].SequenceEqual(other.AsSpan()[_site]);

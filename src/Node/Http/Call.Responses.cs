@@ -31,7 +31,12 @@ internal sealed partial class Call
         }
 
 #if CHAOS
-        if (!MayChange && StateMachine.Mutant.Is(StateMachine.SiteMutants.TokenOmitsReads))
+        if (
+            IsRowRequest
+            && !MayChange
+            && _options is { Session.Revision: > 0 } or { OtherSites: not null }
+            && StateMachine.Mutant.Is(StateMachine.SiteMutants.TokenOmitsReads)
+        )
         {
             Response.Headers[HeaderNames.Session] = Request.Headers[HeaderNames.Session];
         }

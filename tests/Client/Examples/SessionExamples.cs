@@ -11,16 +11,31 @@ internal static class SessionExamples
     {
         #region Cookie
         app.Use(
-            (context, next) =>
+            async (context, next) =>
             {
-                var session = new ClientSession(context.Request.Cookies["raft"]);
+                var sent = context.Request.Cookies["raft"];
+                var session = new ClientSession(sent);
                 context.Features.Set(session);
                 context.Response.OnStarting(() =>
                 {
-                    context.Response.Cookies.Append("raft", session.Token ?? "", new() { HttpOnly = true });
+                    // An unchanged token must not replace that of a parallel request.
+                    if (session.Token is { } token && token != sent)
+                    {
+                        context.Response.Cookies.Append("raft", token, new() { HttpOnly = true });
+                    }
+
                     return Task.CompletedTask;
                 });
-                return next(context);
+                try
+                {
+                    await next(context);
+                }
+                catch (RaftClusterException late) when (late.Code == "not-caught-up")
+                {
+                    // Her last site may be down. Her next request starts a new session.
+                    context.Response.Cookies.Delete("raft");
+                    context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+                }
             }
         );
         app.MapPut(

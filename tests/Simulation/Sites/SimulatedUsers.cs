@@ -62,7 +62,14 @@ internal sealed class SimulatedUsers
 
     private async Task<UserReply> SendAsync(int site, string method, string target, string? body, string? session)
     {
-        var reply = await _sites.SendAsync(_sites.All[site], method, target, body, session: session, mayBeMalformed: true);
+        var reply = await _sites.SendAsync(
+            _sites.All[site],
+            method,
+            target,
+            body,
+            session: session,
+            mayBeMalformed: true
+        );
         return new UserReply(reply.Status, reply.Text, reply.Session);
     }
 }

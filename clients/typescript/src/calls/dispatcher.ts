@@ -102,6 +102,7 @@ export class Dispatcher {
         'Idempotency-Repeat': repeatOf(call, failures.isOpen ? sentAt - startedAt : undefined),
       })
       if (grant) headers.set('Raft-Session', withOtherSites(grant, ofOtherSites))
+      else if (isFenced && call.session && ofOtherSites) headers.set('Raft-Session', ofOtherSites)
 
       // Each attempt may take longer than the one before, so that a slow response arrives too.
       const idleTimeout = FIRST_IDLE_TIMEOUT + (call.waits ?? sentAt - startedAt)

@@ -41,19 +41,20 @@ export class Session {
 
   /** Takes a token from another client, whose revision is unknown here. */
   set token(token: string | undefined) {
-    this.#token = token && /^[\w-]+$/.test(token.trim()) ? token.trim() : undefined
+    this.#token = typeof token === 'string' && /^[\w-]{1,4096}$/.test(token.trim()) ? token.trim() : undefined
     this.#revision = undefined
     this.#wasAdopted = this.#token !== undefined
   }
 
   /**
-   * The token, if it may name another site. A client's own session does so only once it has adopted one.
+   * The token for a call about a table. A client's own session sends it only once it has adopted one of a site.
    * @internal
    */
   tokenOfOtherSites(isClientsOwn: boolean): string | undefined {
+    if (!isClientsOwn) return this.#token
     if (!isOfSites(this.#token)) return undefined
     const hasTravelled = this.#wasAdopted && (this.#revision === undefined || this.#token.length > SITE_TOKEN_LENGTH)
-    return hasTravelled || !isClientsOwn ? this.#token : undefined
+    return hasTravelled ? this.#token : undefined
   }
 
   /**

@@ -174,6 +174,17 @@ test('the session of a user stays apart, and starts again if its token is reject
   assert.deepEqual([session.token, client.session], [tokenOf('u', 3), undefined])
 })
 
+test('the start of a feed, and a write with a bare fence, send a session that has moved', async () => {
+  const fromEu = tokenOf('e', 90)
+  const { client, each } = scripted([atSite('u', 3), lines(event(5, 'snapshot'))])
+  await client.table('orders').put('7', {}, { session: new Session(fromEu), lock: { name: 'job', fence: 2 } })
+  client.session = fromEu
+  const feed = client.follow({ from: 0 })
+  await feed.next()
+  await feed.return()
+  assert.deepEqual([...each('raft-session'), new Session({ a: 1 }).token], [fromEu, fromEu, undefined])
+})
+
 test('a feed resumes its rows after its token has expired', async () => {
   const { client, each } = scripted([
     lines(event(5, 'snapshot'), { event: 'closed', reason: 'unauthenticated', next: 0 }),

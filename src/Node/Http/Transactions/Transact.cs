@@ -91,7 +91,9 @@ internal static class Transact
         var tables = input.Tables().Select(static named => named.Table).ToList();
         if (Coverage.AsksForAllWrites(call))
         {
-            call.Covers = tables.Select(table => Coverage.Of(call, table, mayGoToHome: call.MayChange)).FirstOrDefault(static covers => covers is not null);
+            call.Covers = tables
+                .Select(table => Coverage.Of(call, table, mayGoToHome: call.MayChange))
+                .FirstOrDefault(static covers => covers is not null);
         }
 
         return call.Api.SiteWaits.WaitAsync(call, tables);
