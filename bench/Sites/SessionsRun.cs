@@ -53,10 +53,9 @@ internal sealed class SessionsRun(string program, string folder, int nodes, Canc
             .Select(_ => (Now: Round(with), Before: Round(without)))
             .ToList()[WarmUpRounds..];
         var ratio = Ratio.Of(rounds);
+        var usual = Statistics.Median(rounds.Select(static one => one.Before));
         Console.WriteLine(
-            FormattableString.Invariant(
-                $"a read that need not wait: {Statistics.Median(rounds.Select(static one => one.Before)):N1} µs without a token"
-            )
+            FormattableString.Invariant($"a read that need not wait: {usual:N1} µs without a token")
                 + FormattableString.Invariant(
                     $", {ratio.Mean:N3} times that with one ({ratio.Low:N3} to {ratio.High:N3})"
                 )

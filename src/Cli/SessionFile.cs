@@ -3,7 +3,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Gives a command's client the session token of a file, and stores its new one when the command ends.</summary>
+/// <summary>Gives a command's client the session token of a file, and stores its new one at the end.</summary>
 internal sealed class SessionFile : IDisposable
 {
     private const int MinTokenLength = 36;

@@ -102,7 +102,7 @@ public abstract record Proposal
     /// <param name="OnEveryVoter">False if <see cref="Durability.All"/> was requested and not reached in time.</param>
     public sealed record Done(Outcome Outcome, long Index, long Term, bool OnEveryVoter = true) : Proposal
     {
-        /// <summary>For a forwarded proposal: what the leader had applied when it responded, if it has said so.</summary>
+        /// <summary>For a forwarded proposal: what the leader had applied then, if it has said so.</summary>
         public LeaderMark? Leader { get; set; }
     }
 

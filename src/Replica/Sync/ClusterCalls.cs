@@ -231,7 +231,7 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
             NewestSession = () => store.Seen.TokenIn(history),
         };
         var response = await client.SendForReplicaAsync(call, cancellation);
-        // A linked site serves some reads with this history's token. Its own token would hide that the cursors are not its.
+        // A linked site serves some reads with this token. Its own would hide that the cursors are another site's.
         if (
             response.Headers is { Session: { } token, Revision: { } revision }
             && !SessionTracker.AreOfTwoSites(token, store.Seen.TokenIn(history))

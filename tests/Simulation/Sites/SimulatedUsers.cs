@@ -42,7 +42,7 @@ internal sealed class SimulatedUsers
         }
     }
 
-    /// <summary>She makes a few requests in a row, as for one page of a site, so that they race with the links.</summary>
+    /// <summary>She makes a few requests in a row, as for one web page, so that they race with the links.</summary>
     private async Task StepAsync(MovingUser user)
     {
         for (var request = 0; request < 3; request++)

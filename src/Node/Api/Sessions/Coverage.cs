@@ -2,7 +2,7 @@ using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The values of <c>Raft-Covers</c>, by which a response says that it covers less than was requested.</summary>
+/// <summary>The values of <c>Raft-Covers</c>, for a response that covers less than was requested.</summary>
 internal static class Coverage
 {
     /// <summary>The response is as fresh as requested only for the writes of this site.</summary>

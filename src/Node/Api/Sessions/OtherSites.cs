@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Api;
 /// <param name="Arrival">The request's whole token, if another site has issued it; otherwise null.</param>
 internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, string? Arrival)
 {
-    /// <summary>Adds a site's newest token in place of its earlier one. One of an earlier release adds nothing.</summary>
+    /// <summary>Adds a site's newest token in place of its last. One of an earlier release adds nothing.</summary>
     public static OtherSites? With(string text, OtherSites? known)
     {
         const int Length = SessionToken.SiteTextLength;

@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Sites;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -150,7 +149,7 @@ internal sealed class SessionTokens(NodeServices node)
         return false;
     }
 
-    /// <summary>Separates the other sites' tokens from this site's, of which one from a lost history is dropped.</summary>
+    /// <summary>Separates the other sites' tokens from this site's, which is dropped if its history is lost.</summary>
     private OtherSites Split(
         string text,
         ReadOnlySpan<SessionToken> tokens,

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Core.Consistency;
 
-/// <summary>A place in a site's log: what a session has seen of its shared tables, or how far a link has come.</summary>
+/// <summary>A place in a site's log: what a session has seen of it, or how far a link has come.</summary>
 /// <param name="Lineage">The site's first id, which a restore keeps.</param>
 /// <param name="Id">Its id. Revisions are comparable only under one.</param>
 /// <param name="Revision">A revision of that site.</param>

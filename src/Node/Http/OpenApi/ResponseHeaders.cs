@@ -38,7 +38,7 @@ internal static class ResponseHeaders
             HeaderNames.Covers,
             Words(Coverage.ThisSite, Coverage.SomeReplicas),
             "Present if the response covers less than Raft-Consistency or Raft-Site asked for. this-site: a shared "
-                + "table may lack other sites' writes. some-replicas: the replicas that have responded may lack a write."
+                + "table may lack other sites' writes. some-replicas: the replicas that responded may lack a write."
         ),
     ];
 

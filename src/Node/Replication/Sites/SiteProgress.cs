@@ -42,7 +42,7 @@ internal sealed class SiteProgress
 
     public IEnumerable<string> SharedTables => _shared.Keys;
 
-    /// <summary>How far a site's pages pass on the changes of third sites; null if it shares nothing with any.</summary>
+    /// <summary>How far a site's pages pass on the changes of third sites; null if its tables have none.</summary>
     /// <param name="requester">The site that reads the pages.</param>
     /// <param name="rows">The responding site's rows.</param>
     /// <param name="tables">The tables that it shares with the requester.</param>
