@@ -41,6 +41,18 @@ public sealed record ReadOptions
     /// <summary>The session that the read belongs to; null for the client's own.</summary>
     public ClientSession? Session { get; init; }
 
+    /// <summary>
+    /// Whether a node that can't reach the requested level in time rejects the read. Otherwise it asks the leader, or
+    /// returns what the reachable replicas of a table without a leader have.
+    /// </summary>
+    public bool NoFallback { get; init; }
+
+    /// <summary>
+    /// Is called for each response that covers less than the requested level, with <c>some-replicas</c> or
+    /// <c>this-site</c>.
+    /// </summary>
+    public Action<string>? OnPartial { get; init; }
+
     internal static ReadOptions Default { get; } = new();
 }
 

@@ -31,6 +31,24 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
+    public async Task A_lagging_node_does_not_take_an_adopted_token_back()
+    {
+        using var client = _script
+            .Answer(404, "", ("Raft-Session", At(51)), ("Raft-Revision", "51"))
+            .Answer(404, "", ("Raft-Session", At(63)), ("Raft-Revision", "63"))
+            .Client(_time);
+        client.SessionToken = At(52);
+
+        _ = await client.Table("carts").GetAsync("a", cancellation: Cancellation);
+        Assert.Equal(At(52), client.SessionToken);
+        _ = await client.Table("carts").GetAsync("a", cancellation: Cancellation);
+        Assert.Equal(At(63), client.SessionToken);
+
+        static string At(long revision) =>
+            new RaftCluster.Node.Core.Consistency.SessionToken(ClusterId: 7, Epoch: 1, revision).ToString();
+    }
+
+    [Fact]
     public async Task An_answer_from_further_back_does_not_take_the_token_back()
     {
         using var client = _script

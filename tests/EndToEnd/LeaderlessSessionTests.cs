@@ -40,6 +40,15 @@ public sealed class LeaderlessSessionTests : ClusterTests
             Assert.Equal("too-few-copies", (await GetAsync($"{target}&fallback=fail&wait=1s")).Code);
         }
 
+        foreach (var command in (string[][])[["row", "get", "carts", "0"], ["row", "list", "carts"]])
+        {
+            string[] words = [.. command, "--consistency", "session"];
+            var warned = (await RaftctlRun.OfAsync([reader], words)).Succeeds();
+            Assert.Contains("may lack writes that only other replicas have", warned.Error, StringComparison.Ordinal);
+            var strict = await RaftctlRun.OfAsync([reader], [.. words, "--no-fallback", "--timeout", "1s"]);
+            Assert.Equal((true, ""), (strict.ExitCode != 0, strict.Out));
+        }
+
         Task<Answer> GetAsync(string target) => reader.Client.SendAsync(HttpMethod.Get, target, null);
     }
 }

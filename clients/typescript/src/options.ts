@@ -15,6 +15,10 @@ export interface ReadOptions extends CallOptions {
   consistency?: Consistency
   /** With `bounded`: how stale the response may be, in milliseconds. */
   maxStaleness?: number
+  /** A node that can't reach that level in time rejects the read, rather than ask the leader or fewer replicas. */
+  noFallback?: boolean
+  /** Is called for each response that covers less than that level, with `some-replicas` or `this-site`. */
+  onPartial?: (covers: string) => void
   /** The session that the read belongs to. By default it is the client's own. */
   session?: Session
 }
@@ -43,11 +47,15 @@ export const duration = (milliseconds: number | undefined) =>
 const mayBeShared = (path: string) => /^\/v1\/(tables\/|txn|batch|conflicts)/.test(path)
 
 export function read(path: string, options: ReadOptions, query?: Call['query']): Call {
-  const { timeout, signal, consistency, maxStaleness, session } = options
-  const headers = { 'Raft-Consistency': consistency, 'Raft-Max-Staleness': duration(maxStaleness) }
+  const { timeout, signal, consistency, maxStaleness, session, onPartial } = options
+  const headers = {
+    'Raft-Consistency': consistency,
+    'Raft-Max-Staleness': duration(maxStaleness),
+    'Raft-Fallback': options.noFallback ? 'fail' : undefined,
+  }
   const followsSession = consistency === 'session'
   const waitsForSites = consistency !== 'local' && mayBeShared(path)
-  return { method: 'GET', path, query, headers, timeout, signal, session, followsSession, waitsForSites }
+  return { method: 'GET', path, query, headers, timeout, signal, session, followsSession, waitsForSites, onPartial }
 }
 
 export function write(method: string, path: string, options: WriteOptions, rest: Partial<Call> = {}): Call {

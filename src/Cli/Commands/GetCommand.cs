@@ -17,7 +17,7 @@ internal static class GetCommand
         {
             key,
         };
-        var read = new ReadOptionsOf(command);
+        var read = new ReadOptionsOf(command, terminal);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

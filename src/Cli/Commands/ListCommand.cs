@@ -12,7 +12,7 @@ internal static class ListCommand
             "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json."
         );
         var range = new RangeOptionsOf(command);
-        var read = new ReadOptionsOf(command);
+        var read = new ReadOptionsOf(command, terminal);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

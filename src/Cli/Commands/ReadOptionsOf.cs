@@ -26,11 +26,21 @@ internal sealed class ReadOptionsOf
         CustomParser = result => Durations.Parse(result),
     };
 
-    internal ReadOptionsOf(Command command)
+    private readonly Option<bool> _noFallback = new("--no-fallback")
     {
+        Description = "Fails if the node can't reach that level, rather than ask the leader or fewer replicas.",
+    };
+
+    private readonly Terminal _terminal;
+    private bool _hasWarned;
+
+    internal ReadOptionsOf(Command command, Terminal terminal)
+    {
+        _terminal = terminal;
         command.Add(_revision);
         command.Add(_consistency);
         command.Add(_staleness);
+        command.Add(_noFallback);
     }
 
     internal ReadOptions From(ParseResult parsed) =>
@@ -41,5 +51,16 @@ internal sealed class ReadOptionsOf
             // setting applies.
             Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,
             MaxStaleness = parsed.GetValue(_staleness),
+            NoFallback = parsed.GetValue(_noFallback),
+            OnPartial = WarnOnce,
         };
+
+    private void WarnOnce(string covers)
+    {
+        if (!Interlocked.Exchange(ref _hasWarned, true))
+        {
+            var lacks = covers == "this-site" ? "other sites have acknowledged" : "only other replicas have";
+            _terminal.Error.WriteLine($"raftctl: warning: the result may lack writes that {lacks}.");
+        }
+    }
 }

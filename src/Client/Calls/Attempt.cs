@@ -74,6 +74,9 @@ internal sealed record ResponseHeaders(
     /// <summary>How many other versions the row has, from concurrent writes that are not resolved yet.</summary>
     internal int Conflicts { get; init; }
 
+    /// <summary>What the response covers, if that is less than the requested level.</summary>
+    internal string? Covers { get; init; }
+
     /// <summary>Which node responded, and how current its data was.</summary>
     internal Source Source => new(Node, Leader, Revision, Term, Staleness);
 }

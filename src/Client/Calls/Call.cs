@@ -48,6 +48,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// </summary>
     internal bool AdvancesSession { get; init; }
 
+    /// <summary>Gets the <c>Raft-Covers</c> of a result.</summary>
+    internal Action<string>? OnPartial { get; init; }
+
     /// <summary>The time limit of the call with all its retries; null for the client's default.</summary>
     internal TimeSpan? Timeout { get; init; }
 

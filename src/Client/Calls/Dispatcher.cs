@@ -377,10 +377,11 @@ internal sealed class Dispatcher(
         {
             // An error may repeat another site's token, beside a revision of its own site.
             var isRepeated = response.Problem is { Code: not "absent" } && response.Headers.Session == call.Session;
+            var isResult = (int)response.Status < 400 || response.Problem?.Code is "absent";
             (call.Tracker ?? session).Observe(
                 isRepeated ? null : response.Headers.Session,
                 response.Headers.Revision,
-                call.AdvancesSession && ((int)response.Status < 400 || response.Problem?.Code is "absent"),
+                call.AdvancesSession && isResult,
                 SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
@@ -388,6 +389,10 @@ internal sealed class Dispatcher(
                 response.Problem?.Leader?.Id ?? response.Headers.Leader,
                 response.Problem?.Leader?.Url
             );
+            if (isResult && response.Headers.Covers is { } covers)
+            {
+                call.OnPartial?.Invoke(covers);
+            }
         }
     }
 

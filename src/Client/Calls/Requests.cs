@@ -43,6 +43,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             Headers = NonNullHeaders(
                 ("Raft-Consistency", isNodeDefault ? null : WireNames.Of(consistency)),
                 ("Raft-Max-Staleness", read.MaxStaleness is { } max ? WireNames.Of(max) : null),
+                ("Raft-Fallback", read.NoFallback ? "fail" : null),
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", BooleanText(read.Sloppy))
             ),
@@ -53,6 +54,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             PrefersLeader = consistency is Consistency.Linearizable,
             // Such a response is at least as new as all that this client has seen at its site.
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
+            OnPartial = read.OnPartial,
             Timeout = read.Patience,
         };
     }

@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using System.Net;
 
 namespace RaftCluster.Client;
@@ -30,6 +31,9 @@ internal sealed class SessionTracker
 
     /// <summary>The characters of a site's token that name the site, also across restores.</summary>
     private static readonly Range _site = 40..52;
+
+    /// <summary>The characters of a token that end with its revision, in big-endian bytes.</summary>
+    private static readonly Range _revision = 16..28;
 
     private volatile TokenState? _current;
     private volatile bool _wasAdopted;
@@ -142,8 +146,20 @@ internal sealed class SessionTracker
                 ? revision >= heldRevision
                     || IsOtherHistory(token, held.Token, length)
                     || AreOfTwoSites(token, held.Token)
-                : advances;
+                : advances && !IsBefore(token, held.Token);
     }
+
+    /// <summary>A table without a leader responds with the revision of its node, which may lag.</summary>
+    private static bool IsBefore(string token, string held) =>
+        RevisionOf(token) is { } revision
+        && RevisionOf(held) is { } heldRevision
+        && !IsOtherHistory(token, held, MarkedHistoryLength)
+        && revision.AsSpan().SequenceCompareTo(heldRevision) < 0;
+
+    private static byte[]? RevisionOf(string token) =>
+        token.Length > _revision.End.Value && Base64Url.IsValid(token.AsSpan()[_revision])
+            ? Base64Url.DecodeFromChars(token.AsSpan()[_revision])
+            : null;
 
     private static bool IsOfSites(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
 

@@ -27,6 +27,8 @@ export interface Call {
   waitsForSites?: boolean
   /** By default it is the client's own. */
   session?: Session
+  /** Gets the `Raft-Covers` of a result. */
+  onPartial?: (covers: string) => void
   /** Another call may have used its idempotency key. */
   hasCallersKey?: boolean
   /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */

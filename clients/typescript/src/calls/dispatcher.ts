@@ -210,6 +210,8 @@ export class Dispatcher {
     const isFresh = isResult && isReadOfRows && !reply.headers.has('Raft-Replayed')
     const session = call.session ?? this.session
     session.observe(reply.headers, isFresh && session.token === sent)
+    const covers = reply.headers.get('Raft-Covers')
+    if (isResult && covers) call.onPartial?.(covers)
   }
 }
 

@@ -8,6 +8,15 @@ const MAXIMUM_SITES = 8
 const isOfSites = (token: string | undefined): token is string => !!token && token.length % SITE_TOKEN_LENGTH === 0
 const siteOf = (token: string) => token.slice(40, 52)
 
+/** These characters end with the revision, in big-endian bytes. */
+const revisionOf = (token: string) => atob(token.slice(16, 28).replaceAll('-', '+').replaceAll('_', '/'))
+
+/** A table without a leader responds with the revision of its node, which may lag. */
+const isBefore = (token: string, held = '') =>
+  [token, held].every(one => /^[\w-]{29,}$/.test(one))
+  && held.startsWith(token.slice(0, HISTORY_LENGTH))
+  && revisionOf(token) < revisionOf(held)
+
 /** Adds to a token what `held` says of other sites. A response repeats only what its request has sent. */
 export function withOtherSites(token: string, held: string | undefined): string {
   if (!isOfSites(token) || !isOfSites(held)) return token
@@ -72,7 +81,9 @@ export class Session {
     // The token of an empty node lacks the mark.
     const isOtherHistory = revision > 0 && !this.#token?.startsWith(token.slice(0, HISTORY_LENGTH))
     const isOtherSite = isOfSites(token) && isOfSites(this.#token) && siteOf(token) !== siteOf(this.#token)
-    const isNewer = this.#revision === undefined ? isFresh : revision >= this.#revision || isOtherHistory || isOtherSite
+    const isNewer = this.#revision === undefined
+      ? isFresh && !isBefore(token, this.#token)
+      : revision >= this.#revision || isOtherHistory || isOtherSite
     if (this.#token !== undefined && !isNewer) return
     this.#token = withOtherSites(token, this.#token)
     this.#revision = revision

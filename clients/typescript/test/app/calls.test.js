@@ -151,6 +151,26 @@ test('a session never goes back, and starts again after a restore', async () => 
   assert.deepEqual(each('raft-session').slice(2), [at('A', 9), at('B', 2)].map(headers => headers['Raft-Session']))
 })
 
+test('a lagging node does not take an adopted token back', async () => {
+  const token = revision => Buffer.alloc(36).fill(revision, 20, 21).toString('base64url')
+  const at = revision => ok({}, { 'Raft-Session': token(revision), 'Raft-Revision': revision })
+  const { client } = scripted([at(51), at(63)])
+  client.session = token(52)
+  await client.table('carts').put('7', {})
+  assert.equal(client.session, token(52))
+  await client.table('carts').put('7', {})
+  assert.equal(client.session, token(63))
+})
+
+test('a read says that it covers less than its level, or asks for a rejection', async () => {
+  const { client, each } = scripted([problem(404, 'absent', {}, { 'Raft-Covers': 'some-replicas' }), ok()])
+  const partial = []
+  const options = { consistency: 'session', onPartial: covers => partial.push(covers) }
+  await client.table('carts').get('7', options)
+  await client.table('carts').get('7', { ...options, noFallback: true })
+  assert.deepEqual([partial, each('raft-fallback')], [['some-replicas'], [undefined, 'fail']])
+})
+
 const tokenOf = (site, revision) => `${revision}`.padEnd(92, site)
 const atSite = (site, revision, others = '') =>
   ok({}, { 'Raft-Session': tokenOf(site, revision) + others, 'Raft-Revision': revision })

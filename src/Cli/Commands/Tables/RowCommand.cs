@@ -43,7 +43,7 @@ internal static class RowCommand
             table,
             key,
         };
-        var read = new ReadOptionsOf(command);
+        var read = new ReadOptionsOf(command, terminal);
         var quorum = new QuorumOptionsOf(command, writes: false);
         command.SetAction(
             CommandContext.ClientAction(
@@ -265,7 +265,7 @@ internal static class RowCommand
             where,
         };
         var range = new RangeOptionsOf(command);
-        var read = new ReadOptionsOf(command);
+        var read = new ReadOptionsOf(command, terminal);
         var quorum = new QuorumOptionsOf(command, writes: false);
         command.SetAction(
             CommandContext.ClientAction(
