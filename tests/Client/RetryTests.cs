@@ -134,6 +134,18 @@ public sealed class RetryTests : IDisposable
         Assert.Equal(["n1", "n2"], _script.Hosts);
     }
 
+    [Theory]
+    [InlineData(1 << 10, "5000ms")]
+    [InlineData(1 << 20, "37000ms")]
+    public async Task Long_write_waits_for_its_replication_before_a_retry(int length, string wait)
+    {
+        using var client = _script.Json(201, """{"revision":7,"version":1}""").Client(_time);
+
+        await client.PutAsync("a", new byte[length], new() { Patience = TimeSpan.FromMinutes(5) }, Cancellation);
+
+        Assert.Equal(wait, Assert.Single(_script.Requests).Header("Raft-Wait"));
+    }
+
     [Fact]
     public async Task A_node_that_takes_too_long_with_a_read_does_not_use_up_all_timeout()
     {

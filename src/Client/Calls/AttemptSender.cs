@@ -15,7 +15,15 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
     /// </summary>
     private const int ExpectContinueThreshold = 256 * 1024;
 
-    // The longest that one attempt asks a node to wait for a leader, a commit or fresh data (Raft-Wait).
+    /// <summary>
+    /// A body gets the time to be replicated at this rate. Its retry would be replicated again behind it, so on a slow
+    /// link between the nodes an early one would delay all writers, and time out too.
+    /// </summary>
+    private const int ReplicatedBytesPerSecond = 32 * 1024;
+
+    private const int MaxReplicationSeconds = 600;
+
+    // The longest that an attempt with a short body asks a node to wait for a leader, a commit or fresh data.
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -126,7 +134,9 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
         if (call.SendsWaitHeader)
         {
             // The node times out before the client does, so that its reason arrives.
-            var wait = limits.Idle * 0.8 < _maxWait ? limits.Idle * 0.8 : _maxWait;
+            var seconds = Math.Min((call.Body?.Length ?? 0) / ReplicatedBytesPerSecond, MaxReplicationSeconds);
+            var maxWait = _maxWait + TimeSpan.FromSeconds(seconds);
+            var wait = limits.Idle * 0.8 < maxWait ? limits.Idle * 0.8 : maxWait;
             request.Headers.Put("Raft-Wait", WireNames.Of(wait));
         }
 
