@@ -16,7 +16,7 @@ public sealed record RangeQuery
     /// <summary>The last key, exclusive.</summary>
     public string? End { get; init; }
 
-    /// <summary>Filters that a row must all match. The node evaluates them, for tables with columns.</summary>
+    /// <summary>Filters that a row must all match. The node evaluates them.</summary>
     public ImmutableArray<Filter> Where { get; init; } = [];
 
     /// <summary>Leaves the values out.</summary>

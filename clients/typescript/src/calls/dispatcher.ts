@@ -31,6 +31,9 @@ export interface ClientOptions {
 /** How long a node may wait for a leader or a commit, in milliseconds. */
 const MAXIMUM_WAIT = 5000
 
+/** A body gets the time to be replicated at this many bytes a millisecond, because a retry would queue behind it. */
+const SLOWEST_REPLICATION = 32
+
 /** How long the first attempt may be idle at a node that is not silent, in milliseconds. */
 const FIRST_IDLE_TIMEOUT = 10_000
 
@@ -85,6 +88,7 @@ export class Dispatcher {
     let hasAskedForNewer = false
     const owner = call.owner ?? new Owner(this.tokens)
     const session = call.session ?? this.session
+    const maximumWait = MAXIMUM_WAIT + 1000 * Math.floor((call.body?.length ?? 0) / SLOWEST_REPLICATION / 1000)
     for (let failed = 0; ;) {
       const token = await this.#token(call, owner, rejected, deadline, failures)
       const [node, held, sentAt] = [this.nodes.current, session.token, now()]
@@ -98,7 +102,7 @@ export class Dispatcher {
         Authorization: token && `Bearer ${token}`,
         'Raft-Session': sendsSession ? held : undefined,
         // The node times out before the client does, so that its reason arrives.
-        'Raft-Wait': call.waits ? undefined : `${Math.ceil(Math.min((deadline - sentAt) * 0.8, MAXIMUM_WAIT))}ms`,
+        'Raft-Wait': call.waits ? undefined : `${Math.ceil(Math.min((deadline - sentAt) * 0.8, maximumWait))}ms`,
         'Idempotency-Repeat': repeatOf(call, failures.isOpen ? sentAt - startedAt : undefined),
       })
       if (grant) headers.set('Raft-Session', withOtherSites(grant, ofOtherSites))
