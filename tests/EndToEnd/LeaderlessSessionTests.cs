@@ -40,7 +40,13 @@ public sealed class LeaderlessSessionTests : ClusterTests
             Assert.Equal("too-few-copies", (await GetAsync($"{target}&fallback=fail&wait=1s")).Code);
         }
 
-        foreach (var command in (string[][])[["row", "get", "carts", "0"], ["row", "list", "carts"]])
+        foreach (
+            var command in (string[][])
+                [
+                    ["row", "get", "carts", "0"],
+                    ["row", "list", "carts"],
+                ]
+        )
         {
             string[] words = [.. command, "--consistency", "session"];
             var warned = (await RaftctlRun.OfAsync([reader], words)).Succeeds();

@@ -166,7 +166,7 @@ internal sealed partial class Elector(
     {
         for (var tries = 1; ; tries++)
         {
-            var verdict = Locked(() => rules.Respond(request, View, contact.Now));
+            var verdict = Locked(() => rules.Respond(candidate, request, View, contact.Now));
             // Agree grants a pre-vote, and Refuse rejects any request. Neither changes stored state, so the library is
             // not involved.
             if (verdict != VoteVerdict.Vote)

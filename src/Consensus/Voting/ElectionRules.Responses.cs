@@ -11,7 +11,7 @@ internal sealed partial class ElectionRules
     /// Decides on a candidate's request. <c>Agree</c> grants a pre-vote. <c>Vote</c> grants nothing yet: the library
     /// then decides by the term, the log and any earlier vote.
     /// </summary>
-    public VoteVerdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
+    public VoteVerdict Respond(string candidate, in VoteRequest request, in NodeView view, TimeSpan now)
     {
         // A node that is being rebuilt has lost what it acknowledged, and never votes. One that started with an empty
         // folder (New) may have lost it, so it votes only to bootstrap a cluster.
@@ -55,6 +55,13 @@ internal sealed partial class ElectionRules
         if (!isUpToDate)
         {
             return VoteVerdict.Refuse;
+        }
+
+        // Between regions two pre-votes overlap. If both were won, the votes would split, so the later rank gives way.
+        var mayGiveWay = _poll is { Kind: PollKind.PreVote, IsBootstrap: false } && !IsCampaignRequested;
+        if (mayGiveWay && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
+        {
+            _poll = null;
         }
 
         DelayCampaign(now);

@@ -247,7 +247,10 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         return since + (_slot * Rank(view));
     }
 
-    private int Rank(in NodeView view) => CampaignOrder.RankOf(self, LastLeader(view), view.Voters, view.PriorityOf);
+    private int Rank(in NodeView view) => RankOf(self, view);
+
+    private int RankOf(string voter, in NodeView view) =>
+        CampaignOrder.RankOf(voter, LastLeader(view), view.Voters, view.PriorityOf);
 
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {

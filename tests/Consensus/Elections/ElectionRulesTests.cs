@@ -120,7 +120,7 @@ public sealed class ElectionRulesTests
     public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) =>
         Assert.Equal(
             isAsked ? VoteVerdict.Vote : VoteVerdict.Refuse,
-            Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2)
+            Rules().Respond("n3", new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2)
         );
 
     [Theory]
@@ -161,6 +161,20 @@ public sealed class ElectionRulesTests
 
         Assert.True(rules.IsCleared(_follower, _timeout));
         Assert.False(rules.IsCleared(_follower with { LastContactAt = _timeout }, _timeout));
+    }
+
+    [Theory]
+    [InlineData("n3", "n2", false)]
+    [InlineData("n2", "n3", true)]
+    public void Of_two_overlapping_pre_votes_only_the_earlier_rank_stands(string self, string other, bool stands)
+    {
+        var (rules, now) = (new ElectionRules(self, default, _timeout, () => 0), _timeout * 2);
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_follower, now)).Poll;
+
+        Assert.Equal(VoteVerdict.Agree, rules.Respond(other, poll.Request, _follower, now));
+        poll.Add(other, Ballot.Yes);
+
+        Assert.Equal(stands, rules.Next(_follower, now) is Step.Campaign);
     }
 
     [Fact]
@@ -244,15 +258,18 @@ public sealed class ElectionRulesTests
     public void Empty_folder_votes_only_until_it_knows_of_entries()
     {
         var (rules, first) = (Rules(), new VoteRequest(VoteKind.Vote, 1, 0, 0));
-        Assert.Equal(VoteVerdict.Vote, rules.Respond(first, _new, _timeout));
+        Assert.Equal(VoteVerdict.Vote, rules.Respond("n3", first, _new, _timeout));
         Assert.Equal(
             VoteVerdict.Refuse,
-            rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9)
+            rules.Respond("n3", first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9)
         );
 
-        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
+        Assert.Equal(
+            VoteVerdict.Refuse,
+            rules.Respond("n3", first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout)
+        );
 
-        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new, _timeout));
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond("n3", first, _new, _timeout));
     }
 
     [Fact]

@@ -242,7 +242,7 @@ internal sealed class ModelNode : ISimulatedNode
 
     private Reply? Answer(int candidate, VoteRequest request)
     {
-        var verdict = _rules.Respond(request, View, Now);
+        var verdict = _rules.Respond(History.NameOf(candidate), request, View, Now);
         if (verdict != VoteVerdict.Vote)
         {
             return new Reply(_term, verdict == VoteVerdict.Agree);
