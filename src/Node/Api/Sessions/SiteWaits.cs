@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Replication.Sites;
 
