@@ -164,7 +164,7 @@ internal static class RequestRouter
         {
             return Rejected(
                 route,
-                $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}"
+                $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfSuspended(local)}"
             );
         }
 

@@ -251,7 +251,7 @@ internal sealed class SiteChanges(
         // After a restore, the links stay suspended until an operator confirms that this cluster is that site.
         if (site.IsSuspended)
         {
-            return new Problem(ProblemCode.Conflict, ShareAdvice.OfRestored(localSite.Name));
+            return new Problem(ProblemCode.Conflict, ShareAdvice.OfSuspended(localSite));
         }
 
         // A site's id is 0 until the first contact. After that, another lineage means another cluster of that name.
@@ -302,6 +302,7 @@ internal sealed class SiteChanges(
                 : page.Head;
         // From the third page format on, the head also reports how large a transaction this site's disks can take.
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
+        head = head.ConfirmedMark?.Timeline == accepted.Options.Claim.Timeline ? head with { Returns = null } : head;
         return request.RespondAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)
         );

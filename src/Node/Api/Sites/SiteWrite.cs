@@ -26,7 +26,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
         return localSite?.Name == name
             ? Reject($"{name} is this cluster's own name")
-            : RegisterRemoteSite(existingSite, others.Length);
+            : RegisterRemoteSite(localSite, existingSite, others.Length);
     }
 
     /// <inheritdoc/>
@@ -64,14 +64,15 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // about a rollback (SetBackTime) and about changes that were missed (GapTime).
         var options = request.Node.Options;
         var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
-        var put = (OwnSite.For(name, options.ClusterId, localSite, namedTime) with { SetBackTime = null }).ToPut();
+        var identity = OwnSite.For(name, options.ClusterId, localSite, namedTime);
+        var put = (identity with { SetBackTime = null, HasStrandedWrites = false }).ToPut();
         var resumed = others
             .Where(static other => other.IsSuspended || other.GapTime is not null)
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Propose(Transaction.Of([put, .. resumed]));
     }
 
-    private Plan RegisterRemoteSite(SiteRow? existingSite, int remoteSiteCount)
+    private Plan RegisterRemoteSite(OwnSite? localSite, SiteRow? existingSite, int remoteSiteCount)
     {
         if (existingSite is null && remoteSiteCount >= MaxSites - 1)
         {
@@ -84,7 +85,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         {
             Name = name,
             Urls = urls,
-            IsSuspended = false,
+            IsSuspended = localSite?.HasStrandedWrites == true,
         };
         return Propose(Transaction.Of(site.ToPut()));
     }

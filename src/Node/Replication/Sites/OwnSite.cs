@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.StateMachine;
@@ -42,6 +43,16 @@ internal sealed record OwnSite(
 
     /// <summary>Its revision when it left its usual origin; null while it uses that.</summary>
     public long? SpareSince { get; init; }
+
+    /// <summary>Its latest returns to the usual origin, oldest first; null for none.</summary>
+    public ImmutableArray<OriginReturn>? Returns { get; init; }
+
+    /// <summary>
+    /// Whether it has writes that a merge would take for replaced, because another run of this site went on without
+    /// them. Its links stay suspended until an operator runs <c>raftctl site name</c>.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasStrandedWrites { get; init; }
 
     /// <summary>
     /// When it last detected that it was rolled back, in microseconds since 1970. Null for never, or once an operator
@@ -90,6 +101,7 @@ internal sealed record OwnSite(
                 Origin = null,
                 UsualOrigin = null,
                 SpareSince = null,
+                HasStrandedWrites = false,
             };
     }
 

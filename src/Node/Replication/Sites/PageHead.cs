@@ -64,6 +64,12 @@ internal sealed record PageHead(
     public bool? IsIdRetired { get; init; }
 
     /// <summary>
+    /// The requesting site's returns to its usual origin, as it has stored them; null for none, or if the request is
+    /// from the timeline that it follows.
+    /// </summary>
+    public ImmutableArray<OriginReturn>? Returns { get; init; }
+
+    /// <summary>
     /// The size of the largest transaction, with the rows that it replaces, that its disks have space for now; null if
     /// not reported.
     /// </summary>

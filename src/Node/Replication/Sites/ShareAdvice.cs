@@ -78,10 +78,15 @@ internal static class ShareAdvice
         $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
         + $"site list' at {site}";
 
-    /// <summary>A site was restored, and may be a copy that runs beside the original.</summary>
-    public static string OfRestored(string site) =>
-        $"{site} was restored from a backup or recovered, and talks to no other site yet. If that cluster replaces "
-        + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
+    /// <summary>A site has stranded writes, or was restored and may be a copy that runs beside the original.</summary>
+    public static string OfSuspended(OwnSite site) =>
+        site.HasStrandedWrites
+            ? $"{site.Name} has run on an older copy of its disks meanwhile, so a merge could delete the writes that "
+                + $"only its present disks have. It talks to no other site. At {site.Name}, stop the writers, save "
+                + "each shared table with 'raftctl row list TABLE --json', and run "
+                + $"'raftctl site name {site.Name}'. Then write again what is missing"
+            : $"{site.Name} was restored from a backup or recovered, and talks to no other site yet. If that cluster "
+                + $"replaces {site.Name}, stop the old one and run 'raftctl site name {site.Name}' at the new one";
 
     /// <summary>
     /// Both tables are shared, and their definitions differ. If their conflict rules (<c>Conflicts</c>) differ, the

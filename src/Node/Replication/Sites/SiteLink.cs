@@ -182,7 +182,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     {
         if (site.IsSuspended)
         {
-            throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
+            throw new LinkException(LinkReason.Here, ShareAdvice.OfSuspended(self));
         }
     }
 

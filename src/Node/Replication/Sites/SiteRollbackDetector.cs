@@ -22,9 +22,11 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 
     /// <summary>
     /// Gives this site a new id if a page shows that it was rolled back. The other sites then treat it like a restored
-    /// one: they copy its tables again, and send back the writes that it has lost.
+    /// one: they copy its tables again, and send back the writes that it has lost. If that could
+    /// delete writes which only this site has, it also suspends its links.
     /// </summary>
     /// <param name="self">This site's identity when it sent the request.</param>
+    /// <param name="other">The local row about the other site.</param>
     /// <param name="head">
     /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
     /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
@@ -33,7 +35,12 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>Whether it was rolled back.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
-    public async ValueTask<bool> TakeNewIdIfRolledBackAsync(OwnSite self, PageHead head, CancellationToken stop)
+    public async ValueTask<bool> TakeNewIdIfRolledBackAsync(
+        OwnSite self,
+        SiteRow other,
+        PageHead head,
+        CancellationToken stop
+    )
     {
         // Most pages repeat the confirmation of the one before, which need not be checked again.
         var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.ConfirmedMark);
@@ -57,7 +64,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             return false;
         }
 
-        var newIdentity = BuildNewIdentity(self);
+        var newIdentity = BuildNewIdentity(self, other, head);
 
         // This site may have lost the latest versions of the rows whose home it is, so their writes must wait until it
         // has caught up. Block them first: once the id is new, no page shows the rollback any more.
@@ -67,7 +74,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     }
 
     /// <summary>The transaction that gives this site a new id, and records when it noticed the rollback.</summary>
-    private Transaction BuildNewIdentity(OwnSite self)
+    private Transaction BuildNewIdentity(OwnSite self, SiteRow other, PageHead head)
     {
         using var rows = local.Store.Read();
         if (OwnSite.Read(rows) is not { } current || current.Id != self.Id)
@@ -84,8 +91,15 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             SetBackTime = local.Now,
         };
 
-        // The transaction writes the site's row, unless that has changed since it was read.
-        return OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored).ToConditionalWrite(rows);
+        var isStranded = (head.Returns ?? []).Any(one => one.StrandsWritesOf(rows, current, other.Confirmed));
+        var identity = OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored);
+
+        // The transaction writes the site's row, unless that has changed since it was read. It must suspend the links
+        // too, because the other sites copy the tables as soon as they see the new id.
+        var write = (identity with { HasStrandedWrites = isStranded }).ToConditionalWrite(rows);
+        var suspended = isStranded ? SiteRow.ReadAll(rows).Others : [];
+        var suspensions = suspended.Select(static site => (site with { IsSuspended = true }).ToPut());
+        return write with { Then = [.. write.Then, .. suspensions] };
     }
 
     /// <summary>Whether the other site knows of a transaction of this site that is missing here.</summary>

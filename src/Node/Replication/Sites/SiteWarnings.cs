@@ -54,8 +54,12 @@ internal sealed partial class SiteWarnings(
             return found;
         }
 
-        // SetBackTime is when this site noticed that it was rolled back.
-        if (FormatIfRecent(self.SetBackTime) is { } noticed)
+        // The usual text would advise the command that gives up stranded writes.
+        if (self.HasStrandedWrites)
+        {
+            found.Add(new SiteWarning(RolledBack, self.Name, ShareAdvice.OfSuspended(self)));
+        }
+        else if (FormatIfRecent(self.SetBackTime) is { } noticed)
         {
             found.Add(OfRollback(self.Name, noticed));
         }

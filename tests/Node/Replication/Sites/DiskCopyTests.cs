@@ -102,6 +102,61 @@ public sealed class DiskCopyTests
         await us.HasHomeAsync("eu");
     }
 
+    [Theory, Long]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Newer_disk_that_returns_after_a_snapshot_keeps_its_rows_until_it_is_named(int starts)
+    {
+        await using var eu = await StartOnAsync("eu", []);
+        var (snapshot, newer) = await StopCutOffAsync(eu, "paid");
+        await RunOnAsync(eu, snapshot, starts);
+
+        await using var us = await StartOnAsync("us", newer);
+        await LinkAsync(eu, us);
+        await SaysAsync(us, eu, "has run on an older copy of its disks");
+        await LinkAsync(eu, us);
+        await SaysAsync(eu, us, "has run on an older copy of its disks");
+
+        Assert.Contains("raftctl row list", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        Assert.Equal(Value, (await us.GetAsync($"{Table}/rows/paid")).Text);
+        Assert.Equal(404, (await us.GetAsync($"{Table}/rows/kept")).Status);
+
+        await us.WriteAsync("PUT", "/v1/sites/us", """{"own":true}""");
+        await us.SeesAsync("kept", Value);
+        await us.SetAsync("paid", Value);
+        await eu.SeesAsync("paid", Value);
+        Assert.Empty(await us.WarningsAsync());
+    }
+
+    [Fact, Long]
+    public async Task Newer_disk_without_unsent_writes_needs_no_operator()
+    {
+        await using var eu = await StartOnAsync("eu", []);
+        var (snapshot, newer) = await StopCutOffAsync(eu, unsent: null);
+        await RunOnAsync(eu, snapshot, starts: 1);
+
+        await using var us = await StartOnAsync("us", newer);
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("kept", Value);
+    }
+
+    [Fact, Long]
+    public async Task Snapshot_with_unsent_writes_needs_no_operator_if_the_site_went_on_from_it()
+    {
+        await using var eu = await StartOnAsync("eu", []);
+        var (_, snapshot) = await StopCutOffAsync(eu, "paid");
+        await RunOnAsync(eu, snapshot, starts: 2);
+
+        await using var us = await StartOnAsync("us", snapshot);
+        await us.SetAsync("early", Value);
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("kept", Value);
+        await eu.SeesAsync("early", Value);
+        Assert.Equal(Value, (await us.GetAsync($"{Table}/rows/paid")).Text);
+    }
+
     [Fact]
     public async Task Site_takes_a_spare_origin_although_a_job_of_its_leader_wrote_first()
     {
@@ -151,6 +206,37 @@ public sealed class DiskCopyTests
         var disk = us.Consensus.CopyLog();
         await lost(us);
         return disk;
+    }
+
+    /// <returns>Two disks of us while it is cut off: from before and after its last writes.</returns>
+    private static async Task<((long, byte[])[] Older, (long, byte[])[] Newer)> StopCutOffAsync(
+        TestNode eu,
+        string? unsent
+    )
+    {
+        await using var us = await StartOnAsync("us", []);
+        await ShareAsync("""{"sites":["us","eu"]}""", us, eu);
+        await MeetAsync(eu, us);
+        await us.WhenRowsAsync("the origin is the usual one", () => OwnOf(us).SpareSince is null);
+        await PartAsync(eu, us);
+        var older = us.Consensus.CopyLog();
+        await us.WriteAsync("PUT", unsent is null ? "/v1/kv/k" : $"{Table}/rows/{unsent}", Value);
+        return (older, us.Consensus.CopyLog());
+    }
+
+    /// <summary>Runs us from a disk on. After each start it meets eu, and writes under its usual origin.</summary>
+    private static async Task RunOnAsync(TestNode eu, (long, byte[])[] disk, int starts)
+    {
+        for (var start = 0; start < starts; start++)
+        {
+            await using var us = await StartOnAsync("us", disk);
+            await LinkAsync(eu, us);
+            await us.WhenRowsAsync("the origin is the usual one", () => OwnOf(us).SpareSince is null);
+            await us.SetAsync("kept", Value);
+            await MeetAsync(eu, us);
+            await PartAsync(eu, us);
+            disk = us.Consensus.CopyLog();
+        }
     }
 
     private static async Task<TestNode> StartOnAsync(
