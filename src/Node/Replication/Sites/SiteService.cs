@@ -66,6 +66,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         _homes = new HomeManager(local, CaughtUpHeadOf);
         // Runs LeadAsync whenever this node is the leader.
         _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
+        BackgroundTasks.StartJob("first leader of a site", () => _origin.FindLiveLeaderAsync(_stop.Token));
     }
 
     /// <summary>Sends requests to other sites.</summary>

@@ -39,6 +39,12 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
     private long? _acquiredAt;
 
+    /// <summary>The term of a leader that was alive after this node's start. No restart lies within a term.</summary>
+    private long _liveTerm = long.MaxValue;
+
+    /// <summary>The last term in which this node has led, and has shown its decision.</summary>
+    private long _shownTerm;
+
     /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
     public Task Decided => _decided.Task;
 
@@ -73,6 +79,32 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         // The decision is still open, so writes must wait, unless this cluster shares nothing.
         var isNoSite = rows.SizeOf(SystemTables.Sites).Rows == 0;
         return isNoSite;
+    }
+
+    /// <summary>
+    /// Waits for a live leader. In an idle cluster no write follows this node's start, so only that leader's decision
+    /// tells a rolling restart from a complete one. That is worth its cost only if a wrong guess blocks the homes.
+    /// </summary>
+    public async Task FindLiveLeaderAsync(CancellationToken stop)
+    {
+        if (blocksHomes && await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
+        {
+            Volatile.Write(ref _liveTerm, local.Consensus.Leadership.Term);
+        }
+    }
+
+    /// <summary>
+    /// Rewrites the site's row once in each term, for <see cref="FindLiveLeaderAsync"/> on the followers. The leader
+    /// must have called <see cref="AcquireAsync"/>.
+    /// </summary>
+    public async Task ShowDecisionAsync(CancellationToken stop)
+    {
+        var term = local.Consensus.LedTerm;
+        if (blocksHomes && IsSupported && term != _shownTerm && FindRewrite() is { } rewrite)
+        {
+            await local.WriteOriginAsync(rewrite, stop);
+            _shownTerm = term;
+        }
     }
 
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
@@ -131,6 +163,12 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         {
             _ = _decided.TrySetResult();
         }
+    }
+
+    private Transaction? FindRewrite()
+    {
+        using var rows = local.Store.Read();
+        return OwnSite.Read(rows)?.ToConditionalWrite(rows);
     }
 
     private bool HasTriedAllSites()
@@ -231,7 +269,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
 
-    /// <summary>Whether a leader has decided since this node started.</summary>
+    /// <summary>Whether a leader has decided since this node started, or one that was still alive then.</summary>
     /// <remarks>
     /// Any write of another leader shows that. This leader's own jobs may write before it decides, so of its timeline
     /// only the site's row counts. The time is checked too, because a starting node applies entries from before.
@@ -239,9 +277,16 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     private bool HasClusterContinued(IRowReader rows)
     {
         var revision = rows.Position.Revision;
+        var ofOwnRow = rows.Get(SystemTables.Sites, OwnSite.Key, revision)?.Revision ?? 0;
+        var decidedOn = rows.Timelines.Listed.LastOrDefault(timeline => timeline.First <= ofOwnRow);
+        if (decidedOn.Id != 0 && decidedOn.Term >= Volatile.Read(ref _liveTerm))
+        {
+            return true;
+        }
+
         if (rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm)
         {
-            revision = Math.Max(last.First - 1, rows.Get(SystemTables.Sites, OwnSite.Key, revision)?.Revision ?? 0);
+            revision = Math.Max(last.First - 1, ofOwnRow);
         }
 
         return revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
@@ -78,6 +79,58 @@ public sealed class DiskCopyTests
 
         await us.WhenRowsAsync("the spare origin is released", () => OwnOf(us).SpareSince is null);
         Assert.Null(OwnOf(us).Origin);
+    }
+
+    [Theory, Long]
+    [InlineData(true, 201)]
+    [InlineData(false, 503)]
+    public async Task Idle_strict_home_waits_after_a_failover_unless_the_leader_had_decided(bool decided, int status)
+    {
+        await using var eu = await StartOnAsync("eu", []);
+        await using var leader = await StartOnAsync("us", [], Strict);
+        await ShareHomeAsync("us", eu, leader);
+        await PartAsync(eu, leader);
+        var disk = leader.Consensus.CopyLog();
+        if (!decided)
+        {
+            // A leader of a later term, as after a restart of all nodes, which writes nothing before it dies.
+            leader.Consensus.Answer = static _ => new Proposal.NotLeader();
+            leader.Consensus.Lead();
+        }
+
+        var member = TestNode.Members(1)[0];
+        await using var restarted = await TestNode.StartAsync(
+            member,
+            [member],
+            static options => Strict(options) with { Site = "us" },
+            beforeListening: consensus =>
+            {
+                consensus.EntryTime = NextTime;
+                consensus.StartOn(disk);
+                consensus.Follow(leader.Consensus, leader.Self);
+            }
+        );
+        leader.Consensus.LoseLeader();
+        leader.Consensus.IsCutOff = true;
+        restarted.Consensus.Lead();
+
+        Assert.Equal(status, (await restarted.SendAsync("PUT", Ada, Value)).Status);
+    }
+
+    [Fact]
+    public async Task Each_leader_of_a_strict_site_shows_its_decision()
+    {
+        await using var us = await StartOnAsync("us", [], Strict);
+
+        us.Consensus.Lead();
+
+        await us.WhenRowsAsync(
+            "the site's row is of the new term",
+            () =>
+                us.Store.Timelines.Last is var last
+                && last.Term == us.Consensus.LedTerm
+                && us.RowsOf(SystemTables.Sites)[0].Revision >= last.First
+        );
     }
 
     [Fact, Long]
