@@ -113,6 +113,12 @@ internal static class SiteAddCommand
             return exitCode;
         }
 
+        string?[] leftOut =
+        [
+            await FindLeftTablesAsync(context, client, localSites, remoteSites),
+            await FindLeftTablesAsync(context, other, remoteSites, localSites),
+        ];
+
         // If all specified addresses are members', the link gets the other members' too. Any other address belongs to a
         // proxy or gateway, and the members' addresses may then be unreachable.
         var theirMembers = await MembersAsync(other, context.Cancellation);
@@ -128,12 +134,41 @@ internal static class SiteAddCommand
             WaitForLinkAsync(context, other, localSites.Name!)
         );
         await terminal.Out.WriteLineAsync($"{localSites.Name} and {siteName} are linked");
-        foreach (var warning in warnings.OfType<string>())
+        foreach (var warning in warnings.Concat(leftOut).OfType<string>())
         {
             await terminal.Error.WriteLineAsync($"raftctl: {warning}");
         }
 
         return ExitCodes.Ok;
+    }
+
+    /// <summary>
+    /// Names the tables that a returning site still shares with a site which has removed it and taken it out of them,
+    /// as <c>site remove --lost</c> does. The new link carries none of their rows.
+    /// </summary>
+    /// <returns>The warning; null for none.</returns>
+    private static async Task<string?> FindLeftTablesAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        SiteList site,
+        SiteList returning
+    )
+    {
+        var shared = returning.Items.FirstOrDefault(linked => linked.Name == site.Name)?.Tables ?? [];
+        if (shared.Count == 0 || site.Items.Any(linked => linked.Name == returning.Name))
+        {
+            return null;
+        }
+
+        var left = (await client.Tables.ListAsync(cancellation: context.Cancellation))
+            .Where(table => shared.Contains(table.Name!) && table.Sites?.Contains(returning.Name!) != true)
+            .Select(static table => table.Name)
+            .ToList();
+        return left.Count == 0
+            ? null
+            : $"{site.Name} does not share these tables with {returning.Name}, so the link carries none of their "
+                + $"rows: {string.Join(", ", left)}. To refill one, save its rows at {returning.Name}, unshare and "
+                + $"drop it there, and run 'raftctl table share' at {site.Name}";
     }
 
     /// <summary>Rewrites a failure of the other site, because the usual hints name this cluster's options.</summary>

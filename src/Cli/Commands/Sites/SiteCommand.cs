@@ -107,7 +107,7 @@ internal static class SiteCommand
                 {
                     var siteName = context.Parsed.GetRequiredValue(name);
                     var existed = context.Parsed.GetValue(lost)
-                        ? await client.Sites.RemoveLostAsync(siteName, context.Cancellation)
+                        ? await RemoveLostAsync(context, client, siteName)
                         : await client.Sites.RemoveAsync(siteName, context.Cancellation);
                     return existed
                         ? ExitCodes.Ok
@@ -116,6 +116,21 @@ internal static class SiteCommand
             )
         );
         return command;
+    }
+
+    private static async Task<bool> RemoveLostAsync(CommandContext context, RaftClusterClient client, string name)
+    {
+        var sites = await client.Sites.ListAsync(context.Cancellation);
+        var existed = await client.Sites.RemoveLostAsync(name, context.Cancellation);
+        if (sites.Items.FirstOrDefault(site => site.Name == name) is { Tables.Count: > 0 } removed)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                $"raftctl: {name} has left these tables, and 'site add' will not bring it back into them: "
+                    + string.Join(", ", removed.Tables)
+            );
+        }
+
+        return existed;
     }
 
     /// <summary>

@@ -200,6 +200,24 @@ public sealed class ReturningSiteTests
         Assert.Equal("""{"n":11}""", (await us.GetAsync($"{Table}/rows/stays")).Text);
     }
 
+    [Theory, Long]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Site_that_was_removed_as_lost_is_told_which_tables_it_has_left(bool isLost)
+    {
+        await using var eu = await StartAsync("eu");
+        var snapshot = await LoseWriteAsync(eu, """{"sites":["eu","us"]}""", """{"n":11}""");
+        var remove = new Prompt { Endpoints = eu.Self.Url.ToString() };
+        var add = new Prompt { Endpoints = eu.Self.Url.ToString(), Clock = TimeProvider.System };
+
+        Assert.Equal(0, await remove.RunAsync((isLost ? "site remove us --lost" : "site remove us").Split(' ')));
+        await using var us = await StartOnAsync(snapshot, eu);
+        Assert.Equal(0, await add.RunAsync("site", "add", "us", us.Self.Url.ToString()));
+
+        Assert.Equal(isLost, remove.Error.Contains("back into them: t", StringComparison.Ordinal));
+        Assert.Equal(isLost, add.Error.Contains("none of their rows: t.", StringComparison.Ordinal));
+    }
+
     [Fact, Long]
     public async Task Site_that_drops_an_unheard_site_never_returns_to_its_origin()
     {
