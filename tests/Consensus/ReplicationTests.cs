@@ -206,6 +206,20 @@ public sealed class ReplicationTests
     }
 
     [Fact]
+    public void Entries_of_a_snapshot_are_not_sent_after_it()
+    {
+        var window = new AppendWindow(term: 3, next: 20, chunkBytes: 1 << 20);
+        var view = new LeaderView(First: 20, Last: 90, Committed: 90, Read: 0, _far, CanBypass: true, Now: default);
+        var rejected = new AppendReply(3, LastIndex: 5, (byte)HeartbeatResult.Rejected);
+        Assert.True(window.OnReply(Send(window, view)!.Value, rejected, first: 20));
+
+        window.OnHeartbeatDue();
+        Reply(window, Send(window, view)!.Value, HeartbeatResult.Replicated, lastIndex: 87);
+
+        Assert.Equal((87L, 19L), (Send(window, view)!.Value.Previous, window.Match));
+    }
+
+    [Fact]
     public void Entries_in_flight_end_at_the_window()
     {
         var (window, view) = Streaming(last: 1);

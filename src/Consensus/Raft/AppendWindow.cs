@@ -76,6 +76,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     private bool _isProbeEmpty;
     private bool _isPaused;
 
+    // A snapshot may end far beyond the leader's first entry. The window then tries the end of the member's log once.
+    private bool _awaitsSnapshot;
+    private long _skipTo;
+
     // IsDown at the last heartbeat.
     private bool _wasDown;
 
@@ -136,6 +140,12 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             ProbeFrom(view.First);
         }
 
+        if (Math.Min(_skipTo, view.Last) is var skipped && skipped >= _next)
+        {
+            ProbeFrom(skipped + 1);
+        }
+
+        _skipTo = 0;
         if (_isPaused)
         {
             return null;
@@ -229,6 +239,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         if ((HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
             (_isProbing, _stepBack) = (false, 1);
+            (_skipTo, _awaitsSnapshot) = (_awaitsSnapshot ? reply.LastIndex : 0, false);
             Match = counts ? Math.Max(Match, append.Last) : 0;
             KnownCommit = Math.Max(KnownCommit, Math.Min(append.Committed, append.Last));
 #if CHAOS
@@ -248,7 +259,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 #if CHAOS
             Match = counts && Mutant.Is(Mutant.CountSnapshot) ? long.MaxValue / 2 : Match;
 #endif
-            return reply.Term <= term;
+            _awaitsSnapshot = reply.Term <= term;
+            return _awaitsSnapshot;
         }
 
         ProbeFrom(Math.Max(first, Math.Min(append.Previous + 1 - _stepBack, reply.LastIndex + 1)));
