@@ -84,8 +84,8 @@ internal static class Overview
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
           --token-file <file>     Your token (RAFT_TOKEN_FILE, or itself in RAFT_TOKEN)
           --ca <file>             The CAs that signed the nodes' certificates (RAFT_CA)
-          --cert <file>           Your certificate (RAFT_CERT)
-          --cert-key <file>       Its key (RAFT_CERT_KEY)
+          --cert, --cert-key      Files of your certificate (RAFT_CERT, RAFT_CERT_KEY)
+          --session-file <file>   Keeps a session between commands (RAFT_SESSION_FILE)
           --json                  Print JSON, for programs
           --timeout <time>        How long to try, as 500ms or 1m (default: 10s)
           -?, -h, --help          Show help; after a command, its options and examples

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <param name="Revision">A transaction's revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>
-/// <param name="Timeline">The id of its timeline; null for none.</param>
-internal sealed record LinkPosition(long Revision, long Time, ulong? Timeline = null)
+/// <param name="Timeline">The id of its timeline; null for none. Each write of a link stores it.</param>
+internal sealed record LinkPosition(long Revision, long Time, [property: JsonPropertyName("on")] ulong? Timeline = null)
 {
     /// <summary>The position without its time.</summary>
     [JsonIgnore]
