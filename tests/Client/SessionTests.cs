@@ -34,14 +34,14 @@ public sealed class SessionTests : IDisposable
     public async Task A_lagging_node_does_not_take_an_adopted_token_back()
     {
         using var client = _script
-            .Answer(404, "", ("Raft-Session", At(51)), ("Raft-Revision", "51"))
-            .Answer(404, "", ("Raft-Session", At(63)), ("Raft-Revision", "63"))
+            .Json(200, """{"revision":51,"version":1}""", ("Raft-Session", At(51)), ("Raft-Revision", "51"))
+            .Json(200, """{"revision":63,"version":1}""", ("Raft-Session", At(63)), ("Raft-Revision", "63"))
             .Client(_time);
         client.SessionToken = At(52);
 
-        _ = await client.Table("carts").GetAsync("a", cancellation: Cancellation);
+        _ = await client.Table("carts").PutAsync("a", "{}"u8.ToArray(), cancellation: Cancellation);
         Assert.Equal(At(52), client.SessionToken);
-        _ = await client.Table("carts").GetAsync("a", cancellation: Cancellation);
+        _ = await client.Table("carts").PutAsync("a", "{}"u8.ToArray(), cancellation: Cancellation);
         Assert.Equal(At(63), client.SessionToken);
 
         static string At(long revision) =>
