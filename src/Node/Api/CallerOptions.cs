@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
@@ -13,10 +14,17 @@ internal class CallerOptions
 {
     public const int MaxIdempotencyKeyLength = 128;
 
+    // Most requests have no token, and need not carry its 64 bytes.
+    private StrongBox<SessionToken>? _session;
+
     public ReadConsistency Consistency { get; set; }
 
     /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
-    public SessionToken Session { get; set; }
+    public SessionToken Session
+    {
+        get => _session?.Value ?? default;
+        set => _session = value == default ? null : new(value);
+    }
 
     /// <summary>What that token says of other sites; null for nothing.</summary>
     public OtherSites? OtherSites { get; set; }

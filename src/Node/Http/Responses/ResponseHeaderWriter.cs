@@ -13,6 +13,7 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
 {
     private LeadershipText? _leadership;
     private RevisionText? _revision;
+    private long _lastRevision;
 
     /// <summary>Sets the headers on a response.</summary>
     /// <param name="headers">The response's headers.</param>
@@ -86,16 +87,23 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
         return text;
     }
 
-    private RevisionText Of(SessionToken token)
+    private (string Revision, string Session) Of(SessionToken token)
     {
-        var text = _revision;
-        if (text is null || text.Of != token)
+        if (_revision is { } kept && kept.Of == token)
         {
-            text = new RevisionText(token, token.Revision.ToString(CultureInfo.InvariantCulture), token.ToString());
-            _revision = text;
+            return (kept.Revision, kept.Session);
         }
 
-        return text;
+        var (revision, session) = (token.Revision.ToString(CultureInfo.InvariantCulture), token.ToString());
+
+        // Each write has a revision of its own, so only one that comes again is worth keeping.
+        if (_lastRevision == token.Revision)
+        {
+            _revision = new RevisionText(token, revision, session);
+        }
+
+        _lastRevision = token.Revision;
+        return (revision, session);
     }
 
     private sealed record LeadershipText(LeadershipInfo Of, string Role, string? Leader, string Term);

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>What a site found when it compared another site's rows with its own.</summary>
@@ -8,7 +10,13 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Rows">The rows and tombstones that the other site has.</param>
 /// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
 /// <param name="Left">Those that still differ.</param>
-internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
+internal sealed record ComparedRows(
+    long Round,
+    long Ended = 0,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long Rows = 0,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long Repaired = 0,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long Left = 0
+)
 {
     /// <summary>The tables that one site shares with the other, and that were not compared; null for none.</summary>
     public SkippedTables? Skipped { get; init; }
