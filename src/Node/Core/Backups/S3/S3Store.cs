@@ -33,6 +33,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         };
         var maySkip = start is not null;
         var (skippedFrom, skippedTo) = ("", "");
+        var (fetched, repeats) = (0, 0);
         do
         {
             var page = await connection
@@ -41,11 +42,16 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             var objects = page.S3Objects ?? [];
             foreach (var each in objects)
             {
-                // A server that ignores start-after begins again with the first key.
-                maySkip &= string.CompareOrdinal(each.Key, skippedTo) > 0;
-                var isWanted =
-                    string.CompareOrdinal(each.Key, skippedFrom) > 0
-                    && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
+                // A server that ignores start-after begins again with its first key. Its order may not be that of the
+                // names, so the repeated keys are those up to the last one that it had sent.
+                if (maySkip && string.CompareOrdinal(each.Key, skippedTo) <= 0)
+                {
+                    (maySkip, repeats) = (false, fetched);
+                }
+
+                var isWanted = repeats == 0 && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
+                repeats = each.Key == skippedFrom ? 0 : Math.Max(0, repeats - 1);
+                fetched++;
                 if (isWanted && Parse(each.Key, each.Size) is { } file)
                 {
                     yield return file;
