@@ -110,8 +110,6 @@ internal static class Addresses
     /// <summary>
     /// The endpoint on which a node listens. The arguments must have passed <see cref="CheckListen"/>.
     /// </summary>
-    /// <param name="advertisedHost">The advertised host.</param>
-    /// <param name="port">The port.</param>
     /// <param name="listen">The address to listen on; null for the advertised one.</param>
     public static IPEndPoint ListenEndPoint(string advertisedHost, int port, IPAddress? listen) =>
         new(

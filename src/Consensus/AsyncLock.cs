@@ -14,7 +14,7 @@ internal sealed class AsyncLock
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async ValueTask<Holder> AcquireAsync(CancellationToken cancellation = default)
     {
-        await _semaphore.WaitAsync(cancellation).ConfigureAwait(false);
+        await _semaphore.WaitAsync(cancellation);
         return new Holder(_semaphore);
     }
 
@@ -28,7 +28,6 @@ internal sealed class AsyncLock
     /// <summary>The lock, held; disposing of this releases it.</summary>
     internal readonly struct Holder(SemaphoreSlim semaphore) : IDisposable
     {
-        /// <inheritdoc/>
         public void Dispose() => semaphore.Release();
     }
 }

@@ -47,7 +47,7 @@ internal static class BackgroundTasks
             {
                 // Starting is a hook with which tests inject failures. It is null in a real node.
                 failures.Starting?.Invoke(name);
-                await work(stop).ConfigureAwait(false);
+                await work(stop);
                 return;
             }
             catch (Exception ended) when (stop.IsCancellationRequested && IsShutdown(ended))
@@ -89,7 +89,7 @@ internal static class BackgroundTasks
         try
         {
             TaskFailures.Current.Starting?.Invoke(name);
-            await job().ConfigureAwait(false);
+            await job();
         }
         catch (Exception failure)
         {
@@ -117,9 +117,7 @@ internal static class BackgroundTasks
     {
         try
         {
-            await (
-                TaskFailures.Current.Starting is { } starting ? InjectAsync(starting, name, task) : task
-            ).ConfigureAwait(false);
+            await (TaskFailures.Current.Starting is { } starting ? InjectAsync(starting, name, task) : task);
         }
         catch (Exception ended) when (IsShutdown(ended))
         {
@@ -162,7 +160,7 @@ internal static class BackgroundTasks
     {
         try
         {
-            await work.ConfigureAwait(false);
+            await work;
         }
         catch (Exception failure)
         {
@@ -175,7 +173,7 @@ internal static class BackgroundTasks
     {
         try
         {
-            await task.ConfigureAwait(false);
+            await task;
         }
         finally
         {

@@ -80,10 +80,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// </summary>
     public event EventHandler? Advanced;
 
-    /// <inheritdoc/>
     public override long TimestampFrequency => local.TimestampFrequency;
 
-    /// <inheritdoc/>
     public override TimeZoneInfo LocalTimeZone => local.LocalTimeZone;
 
     /// <summary>This machine's wall clock, right or wrong.</summary>
@@ -108,14 +106,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// <summary>This machine's clocks.</summary>
     internal TimeProvider Local => local;
 
-    /// <inheritdoc/>
     public override long GetTimestamp() => local.GetTimestamp();
 
-    /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         local.CreateTimer(callback, state, dueTime, period);
 
-    /// <inheritdoc/>
     public override DateTimeOffset GetUtcNow()
     {
         var wall = WallOffset(local, out var now);

@@ -75,7 +75,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public const int MaximumMembers = 64;
 
     /// <summary>A configuration of these members.</summary>
-    /// <param name="members">The members.</param>
     /// <param name="stateVersion">The newest entry format that may be proposed; 0 if it was never set.</param>
     public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0)
     {
@@ -153,20 +152,16 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Origin;
 
-    /// <inheritdoc/>
     public bool Equals(ClusterConfiguration? other) =>
         other is not null
         && StateVersion == other.StateVersion
         && Origin == other.Origin
         && Members.SequenceEqual(other.Members);
 
-    /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as ClusterConfiguration);
 
-    /// <inheritdoc/>
     public override int GetHashCode() => Members.Aggregate(StateVersion, HashCode.Combine);
 
-    /// <inheritdoc/>
     public override string ToString() =>
         string.Join(", ", Members.Select(member => member.IsVoter ? member.Id : $"{member.Id} (learner)"));
 }
@@ -174,7 +169,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 /// <summary>A configuration and the entry that made it.</summary>
 /// <param name="Index">The entry's index; 0 for the configuration in which the cluster began.</param>
 /// <param name="Term">The entry's term; 0 for that one.</param>
-/// <param name="Configuration">The configuration.</param>
 public sealed record ConfigurationAt(long Index, long Term, ClusterConfiguration Configuration)
 {
     /// <summary>The configuration in which a cluster begins.</summary>

@@ -85,7 +85,6 @@ public sealed record PeerDiskSpace(long Free, bool IsLow);
 public sealed record LeadershipInfo(Role Role, Member? Leader, long Term, bool IsRebuilding = false);
 
 /// <summary>This node's view of the cluster.</summary>
-/// <param name="Self">This node.</param>
 /// <param name="Role">What it is now.</param>
 /// <param name="Leader">Who leads, as far as it knows.</param>
 /// <param name="Term">Its current term.</param>

@@ -56,7 +56,6 @@ internal interface IReplicaLink
     /// <param name="frame">The complete frame.</param>
     /// <param name="read">Parses the response's body. It must not keep a reference to the bytes.</param>
     /// <param name="limit">How long the other node may be silent.</param>
-    /// <param name="token">Cancels the call.</param>
     /// <exception cref="Transport.PeerUnavailableException">
     /// No response came. The request may have been carried out.
     /// </exception>

@@ -21,7 +21,6 @@ public interface IRowSnapshots
 }
 
 /// <summary>A copy of the rows in a folder, until it is disposed.</summary>
-/// <param name="Folder">The folder.</param>
 /// <param name="Position">The last log entry and revision that the copy includes.</param>
 /// <param name="Files">Its files and their lengths, in bytes.</param>
 /// <param name="Release">Releases the copy.</param>
@@ -32,6 +31,5 @@ public sealed record RowSnapshot(
     Action Release
 ) : IDisposable
 {
-    /// <inheritdoc/>
     public void Dispose() => Release();
 }

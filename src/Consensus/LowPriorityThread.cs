@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Consensus;
 /// <summary>
 /// A thread that runs one action each time it is woken, and yields to all other threads while the processors are busy.
 /// </summary>
-/// <param name="name">Its name.</param>
 /// <param name="run">What it does. An exception ends the process.</param>
 internal sealed partial class LowPriorityThread(string name, Action run) : IDisposable
 {

@@ -105,7 +105,7 @@ internal sealed class ProgressGate(long reached)
         );
         try
         {
-            await waiter.Task.ConfigureAwait(false);
+            await waiter.Task;
         }
         catch (OperationCanceledException)
         {

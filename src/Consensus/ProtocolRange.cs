@@ -18,6 +18,5 @@ internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
         return newest >= Math.Max(Lowest, other.Lowest) ? newest : null;
     }
 
-    /// <inheritdoc/>
     public override string ToString() => Lowest == Highest ? $"protocol {Highest}" : $"protocols {Lowest} to {Highest}";
 }

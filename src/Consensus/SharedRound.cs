@@ -44,7 +44,7 @@ internal sealed class SharedRound
     {
         try
         {
-            return await _round().ConfigureAwait(false);
+            return await _round();
         }
         finally
         {
@@ -62,7 +62,7 @@ internal sealed class SharedRound
         {
             try
             {
-                waiting.SetResult(await _round().ConfigureAwait(false));
+                waiting.SetResult(await _round());
             }
             catch (Exception broken)
             {

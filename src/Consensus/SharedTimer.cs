@@ -32,7 +32,7 @@ internal sealed class SharedTimer
         var (ticks, rest) = Math.DivRem(delay.Ticks, Period.Ticks);
         if (rest != 0)
         {
-            await Task.Delay(delay, time, cancellation).ConfigureAwait(false);
+            await Task.Delay(delay, time, cancellation);
             return;
         }
 
@@ -41,7 +41,7 @@ internal sealed class SharedTimer
         var timer = _ofClocks.GetValue(clock, static _ => new SharedTimer());
         for (; ticks > 0; ticks--)
         {
-            await timer.NextTickAsync(clock).WaitAsync(cancellation).ConfigureAwait(false);
+            await timer.NextTickAsync(clock).WaitAsync(cancellation);
         }
 
         // A tick resumes its waiters one after the other. Leave its thread, so that a poll that blocks delays no other.

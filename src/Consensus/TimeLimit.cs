@@ -15,7 +15,6 @@ internal sealed class TimeLimit : CancellationTokenSource
         : base(limit, time) =>
         _link = other.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), this);
 
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         if (disposing)

@@ -10,9 +10,7 @@ namespace RaftCluster.Node.Consensus;
 /// that is full in 3 s has -10.
 /// </remarks>
 /// <param name="rate">How many tokens are added in each period.</param>
-/// <param name="period">The period.</param>
 /// <param name="capacity">The maximum balance, which is also the initial one.</param>
-/// <param name="time">The clock.</param>
 public sealed class TokenBucket(long rate, TimeSpan period, long capacity, TimeProvider time)
 {
     private readonly Lock _gate = new();

@@ -7,7 +7,6 @@ public static class Comparisons
     /// <param name="order">
     /// Negative if the actual value is less than the operand, 0 if they are equal, otherwise positive.
     /// </param>
-    /// <param name="comparison">The comparison.</param>
     public static bool Holds(int order, Comparison comparison) =>
         comparison switch
         {

@@ -73,7 +73,6 @@ public enum Comparison : byte
 }
 
 /// <summary>Something that must be true of one row when a transaction is applied.</summary>
-/// <param name="Table">The table's name.</param>
 /// <param name="Key">The row's key, or the first key of a range.</param>
 /// <param name="Subject">The property of the row to test.</param>
 /// <param name="Comparison">How it is compared.</param>
@@ -122,8 +121,6 @@ public sealed record Condition(
     ) => new(table, key, ConditionSubject.Value, comparison, value, Number: 0, Column: null);
 
     /// <summary>Compares the row's value as a number.</summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="comparison">How it is compared.</param>
     /// <param name="amount">A number as JSON writes it.</param>
     public static Condition OnAmount(
@@ -134,8 +131,6 @@ public sealed record Condition(
     ) => new(table, key, ConditionSubject.Amount, comparison, amount, Number: 0, Column: null);
 
     /// <summary>Compares a member of the row's JSON object.</summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="column">The member's name.</param>
     /// <param name="comparison">How it is compared.</param>
     /// <param name="json">What it is compared with.</param>

@@ -76,7 +76,6 @@ public interface IChangeIterator : IDisposable
     /// cleared ranges.
     /// </summary>
     /// <param name="table">Their table in UTF-8; null for every table.</param>
-    /// <param name="keys">Their keys.</param>
     void Narrow(byte[]? table, KeyRange keys) { }
 
     /// <summary>Moves to the next transaction, skipping the rest of the current one; false after the last.</summary>

@@ -51,7 +51,6 @@ internal interface IRowChanges
     TableSize SizeOf(ReadOnlySpan<byte> table);
 
     /// <summary>How much a range holds.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="known">The range's size at an earlier revision, if known.</param>
     /// <param name="revision">The revision so far, with the entry's earlier transactions.</param>
@@ -61,7 +60,6 @@ internal interface IRowChanges
     long? CountFromIndex(string table, KeyRange range);
 
     /// <summary>Iterates over the rows of a range. Dispose the iterator before writing.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">From the last key to the first.</param>
@@ -99,7 +97,6 @@ internal interface IRowChanges
     );
 
     /// <summary>Removes at once all rows of a range that were written before this revision.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="size">The rows and bytes in the range.</param>
     /// <param name="revision">The revision that removes them.</param>

@@ -27,14 +27,11 @@ public interface IRowReader : IDisposable
     void ChargeTo(IRowMeter meter) { }
 
     /// <summary>Reads one row as it stood at a revision.</summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The key.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <returns>The row, or null when there was none.</returns>
     Row? Get(string table, ReadOnlySpan<byte> key, long revision);
 
     /// <summary>Reads the rows of a range as they stood at a revision, in the order of their keys' bytes.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <param name="descending">From the last key to the first.</param>
@@ -49,7 +46,6 @@ public interface IRowReader : IDisposable
     long? CountFromIndex(string table, KeyRange range, long revision) => null;
 
     /// <summary>Counts the next batch of rows of a range, so that a caller can count in steps.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="rest">The keys to count; on return, those not yet counted.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <param name="max">The maximum number of rows to count.</param>
@@ -79,7 +75,6 @@ public interface IRowReader : IDisposable
     TableSize SizeOf(string table);
 
     /// <summary>How much a range holds now.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="maxRows">Where to stop counting.</param>
     /// <param name="known">
@@ -110,7 +105,6 @@ public interface IRowReader : IDisposable
     /// <summary>
     /// Estimates the memory that a transaction needs to remove a range. It holds the keys, but no values.
     /// </summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
     /// <param name="isClearing">
     /// Whether the range is removed at once (<see cref="Clearing"/>), which holds only the keys of rows on leases.

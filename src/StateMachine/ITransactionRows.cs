@@ -31,8 +31,6 @@ internal interface ITransactionRows
     IReadOnlyList<Row> Range(string table, KeyRange range);
 
     /// <summary>Writes a row.</summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The key.</param>
     /// <param name="contentType">The value's media type; null for none.</param>
     /// <param name="value">The value, which the caller must not modify afterwards.</param>
     /// <param name="lease">The lease it is on, which exists; 0 for none.</param>
@@ -68,6 +66,4 @@ internal interface ITransactionRows
 }
 
 /// <summary>Identifies a row.</summary>
-/// <param name="Table">The table's name.</param>
-/// <param name="Key">The key.</param>
 public readonly record struct RowName(string Table, ReadOnlyMemory<byte> Key);

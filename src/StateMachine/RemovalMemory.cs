@@ -7,11 +7,9 @@ namespace RaftCluster.StateMachine;
 public static class RemovalMemory
 {
     /// <summary>The bytes for a row that is on no lease.</summary>
-    /// <param name="keyLength">The length of its key.</param>
     public static long OfRow(long keyLength) => 400 + (5 * WeightOf(keyLength));
 
     /// <summary>The bytes for a row on a lease, which may end with it.</summary>
-    /// <param name="keyLength">The length of its key.</param>
     public static long OfLeasedRow(long keyLength) => 1200 + (7 * WeightOf(keyLength));
 
     /// <summary>A very long key fills a block by itself, so flushes hold it again for their indexes.</summary>

@@ -2,7 +2,6 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>One version of a row.</summary>
 /// <param name="Key">The key, without its table.</param>
-/// <param name="Value">The value.</param>
 /// <param name="ContentType">The value's media type; null when none was given.</param>
 /// <param name="Revision">The revision that wrote this version.</param>
 /// <param name="Created">The revision that created the row.</param>

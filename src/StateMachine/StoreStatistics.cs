@@ -51,7 +51,6 @@ public sealed record StoreStatistics
 
 /// <summary>The statistics of one column family.</summary>
 /// <param name="Name">Its name, one of a few.</param>
-/// <param name="FileBytes">The bytes of its files.</param>
 /// <param name="MemoryBytes">The bytes in its memtables.</param>
 /// <param name="Keys">About how many keys it has.</param>
 /// <param name="NewestFiles">The number of level 0 files, each of which a lookup must check.</param>

@@ -2,7 +2,6 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>An encoded outcome that is stored under an idempotency key.</summary>
 /// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
-/// <param name="Key">The key.</param>
 /// <param name="Record">
 /// The outcome and its request's hash, in the stored format; empty if only the position in the order matters.
 /// </param>

@@ -12,5 +12,4 @@ public readonly record struct TableSize(long Rows, long Bytes)
 
 /// <summary>The size of a range at an earlier revision.</summary>
 /// <param name="Revision">The revision at which it was measured.</param>
-/// <param name="Size">The size.</param>
 public readonly record struct KnownSize(long Revision, TableSize Size);

@@ -4,13 +4,11 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>The revisions that one leader made in one term.</summary>
 /// <param name="Id">A random number, never 0. Unlike a term, it does not come twice after a rollback.</param>
-/// <param name="Term">The leader's term.</param>
 /// <param name="First">Its first revision. It ends where the next timeline begins.</param>
 public readonly record struct Timeline(ulong Id, long Term, long First);
 
 /// <summary>A revision in a form that no other history has.</summary>
 /// <param name="Timeline">The id of the revision's timeline; 0 if that is not known, as below state version 7.</param>
-/// <param name="Revision">The revision.</param>
 public readonly record struct TimelinePosition(ulong Timeline, long Revision);
 
 /// <summary>How a position relates to a node's history.</summary>
@@ -80,7 +78,6 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
 
     /// <summary>The list after an entry that has made revisions. A term's first begins a timeline.</summary>
     /// <param name="entry">The entry's id, which is random.</param>
-    /// <param name="term">The entry's term.</param>
     internal ImmutableArray<Timeline> After(RequestId entry, long term)
     {
         if (!Listed.IsEmpty && Last.Term == term)

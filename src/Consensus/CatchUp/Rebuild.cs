@@ -117,11 +117,10 @@ internal sealed partial class Rebuild(
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         _stopping.Dispose();
     }
 
@@ -129,7 +128,7 @@ internal sealed partial class Rebuild(
     {
         try
         {
-            await catchUp(token).ConfigureAwait(false);
+            await catchUp(token);
         }
         catch (OperationCanceledException) when (token.IsCancellationRequested)
         {
@@ -148,14 +147,14 @@ internal sealed partial class Rebuild(
     private async Task RebuildAsync(CancellationToken token)
     {
         // Each failed attempt has already waited, so the loop needs no delay.
-        while (!await TryCatchUpAsync(token).ConfigureAwait(false)) { }
+        while (!await TryCatchUpAsync(token)) { }
 
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
         storage.EndRebuild();
         _isComplete = true;
 
         // Leave the library's standby mode, which has kept the node from campaigning.
-        await raft.RevertToNormalModeAsync(token).ConfigureAwait(false);
+        await raft.RevertToNormalModeAsync(token);
         Log.Ended(logger, progress.Applied.Reached);
     }
 
@@ -164,7 +163,7 @@ internal sealed partial class Rebuild(
     /// </summary>
     private async Task CatchUpAsNewNodeAsync(CancellationToken token)
     {
-        while (_isNew && !await TryCatchUpAsync(token).ConfigureAwait(false)) { }
+        while (_isNew && !await TryCatchUpAsync(token)) { }
 
         if (_isNew)
         {
@@ -176,16 +175,16 @@ internal sealed partial class Rebuild(
     /// <summary>Makes one attempt at both stages. Returns false, after a wait, if it must be repeated.</summary>
     private async Task<bool> TryCatchUpAsync(CancellationToken token)
     {
-        var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
+        var leader = await leaders.WaitAsync(token);
         // Ask the leader for a read index, which it returns only after a majority has confirmed it. Then adopt its
         // term.
         if (
             peers.Find(leader.Id) is not { Link: { } link } peer
-            || await FollowerReadIndex.GetAsync(link, token).ConfigureAwait(false) is not { } readIndex
-            || !await LearnTermAsync(peer, token).ConfigureAwait(false)
+            || await FollowerReadIndex.GetAsync(link, token) is not { } readIndex
+            || !await LearnTermAsync(peer, token)
         )
         {
-            await leaders.WaitForChangeAsync(leader, options.HeartbeatInterval, token).ConfigureAwait(false);
+            await leaders.WaitForChangeAsync(leader, options.HeartbeatInterval, token);
             return false;
         }
 
@@ -194,7 +193,7 @@ internal sealed partial class Rebuild(
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(token, limit.Token);
         try
         {
-            await progress.Applied.WaitAsync(readIndex.LastIndex, expiry.Token).ConfigureAwait(false);
+            await progress.Applied.WaitAsync(readIndex.LastIndex, expiry.Token);
             Persistent.AssumeVotedFor(leader.Id); // Its vote in this term may be forgotten, too.
             return true;
         }
@@ -219,10 +218,7 @@ internal sealed partial class Rebuild(
 
         // Only the term in the reply matters, so the request names an empty log.
         var request = new VoteRequest(VoteKind.PreVote, raft.Term, LastIndex: 0, LastTerm: 0);
-        if (
-            await leader.RequestVoteAsync(request, isNeeded: static () => true, token).ConfigureAwait(false)
-            is not { } reply
-        )
+        if (await leader.RequestVoteAsync(request, isNeeded: static () => true, token) is not { } reply)
         {
             return false;
         }

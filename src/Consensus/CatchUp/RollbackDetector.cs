@@ -9,12 +9,10 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// old copy. The log in the folder is a valid prefix of the history, so nothing is discarded: the leader sends the
 /// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
 /// </summary>
-/// <param name="log">The log.</param>
 /// <param name="votes">Stores the current term and vote.</param>
 /// <param name="progress">How much is applied.</param>
 /// <param name="isComplete">Whether the node believes that it has all that it ever acknowledged.</param>
 /// <param name="enterTerm">Moves the node to a later term.</param>
-/// <param name="logger">Where it logs.</param>
 internal sealed partial class RollbackDetector(
     IRaftLog log,
     IVoteStore votes,

@@ -38,12 +38,12 @@ internal sealed partial class SnapshotInstall(
     {
         var position = incoming.Manifest.Position;
         // Verification reads the whole snapshot, so it must not run on a thread that others wait for.
-        if (await Task.Run(() => FindDefect(incoming)).ConfigureAwait(false) is { } defect)
+        if (await Task.Run(() => FindDefect(incoming)) is { } defect)
         {
             return defect;
         }
 
-        using var pause = await applying.PauseAsync().ConfigureAwait(false);
+        using var pause = await applying.PauseAsync();
         try
         {
             // The node may have caught up from the log while the snapshot was received and verified.
@@ -61,12 +61,12 @@ internal sealed partial class SnapshotInstall(
             var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             machine.SwitchTo(folders.Current, released.SetResult);
             // Restart the log at the snapshot, and publish the new position, while no entry can be appended.
-            using (await raft.HoldAppendsAsync().ConfigureAwait(false))
+            using (await raft.HoldAppendsAsync())
             {
                 // Keep a log that has received the snapshot's last entry meanwhile, with the entries after it.
                 if (folders.Pointer.IsLogBehind(log))
                 {
-                    await log.ResetAsync(position.Index, position.Term).ConfigureAwait(false);
+                    await log.ResetAsync(position.Index, position.Term);
                 }
 
                 // Mark the index as committed and applied, and release the reads that wait for the revision.
@@ -75,13 +75,13 @@ internal sealed partial class SnapshotInstall(
             }
 
             // Make Raft use the snapshot's list of members.
-            await raft.AdoptNewestConfiguration().ConfigureAwait(false);
+            await raft.AdoptNewestConfiguration();
 
             // Wait for the deletion only if no reader still uses the old rows. Otherwise it finishes in the background.
             var removal = RemoveAsync(before, released.Task);
             if (released.Task.IsCompleted)
             {
-                await removal.ConfigureAwait(false);
+                await removal;
             }
 
             Log.Installed(logger, position.Index, position.Revision);
@@ -102,7 +102,7 @@ internal sealed partial class SnapshotInstall(
     {
         try
         {
-            await folders.RemoveWhenReleasedAsync(folder, released).ConfigureAwait(false);
+            await folders.RemoveWhenReleasedAsync(folder, released);
         }
         catch (DiskException failure)
         {

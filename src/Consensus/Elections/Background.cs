@@ -12,13 +12,12 @@ internal abstract class Background(string name) : IAsyncDisposable
     /// <summary>Starts the task.</summary>
     public void Start() => _running = BackgroundTasks.RunAsync(name, OnFailure.EndNode, RunAsync, _stopping.Token);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         if (!_stopping.IsCancellationRequested)
         {
-            await _stopping.CancelAsync().ConfigureAwait(false);
-            await _running.ConfigureAwait(false);
+            await _stopping.CancelAsync();
+            await _running;
         }
     }
 

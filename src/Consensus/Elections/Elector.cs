@@ -20,7 +20,6 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// <param name="disk">Whether this node's data is intact, new or being rebuilt.</param>
 /// <param name="measures">The metrics.</param>
 /// <param name="time">Creates the timer.</param>
-/// <param name="logger">Where it logs.</param>
 internal sealed partial class Elector(
     ElectionRules rules,
     RaftNode raft,
@@ -157,7 +156,7 @@ internal sealed partial class Elector(
         }
 
         measures.Elections.Add();
-        await raft.TakeOverAsync(term, token).ConfigureAwait(false);
+        await raft.TakeOverAsync(term, token);
         return null;
     }
 
@@ -177,8 +176,7 @@ internal sealed partial class Elector(
             // A real vote goes to the library, which stores it. The library would reject it while it remembers a recent
             // leader, but the rules have already judged that. The result's Value says whether it voted.
             raft.ForgetLeaderContact();
-            var vote = await raft.OnVoteAsync(candidate, request.Term, request.LastIndex, request.LastTerm, token)
-                .ConfigureAwait(false);
+            var vote = await raft.OnVoteAsync(candidate, request.Term, request.LastIndex, request.LastTerm, token);
             if (vote.Value)
             {
                 // Give the candidate time to win before this node campaigns itself.
@@ -242,7 +240,6 @@ internal sealed partial class Elector(
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         lock (_gate)
@@ -252,8 +249,8 @@ internal sealed partial class Elector(
             _election?.Votes.TrySetResult([]);
         }
 
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_campaigning, _steppingDown).ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await Task.WhenAll(_campaigning, _steppingDown);
     }
 
     private static VoteReply Reply(long term, bool isYes) =>
@@ -315,7 +312,7 @@ internal sealed partial class Elector(
     {
         try
         {
-            await change().ConfigureAwait(false);
+            await change();
             Evaluate();
         }
         catch (Exception ended) when (ended is OperationCanceledException or LogFailedException)
@@ -342,7 +339,7 @@ internal sealed partial class Elector(
             bool IsStillNeeded() => Locked(() => _currentPoll == poll);
 
             var response = peers.Find(voter) is { } peer
-                ? await peer.RequestVoteAsync(poll.Request, IsStillNeeded, _stopping.Token).ConfigureAwait(false)
+                ? await peer.RequestVoteAsync(poll.Request, IsStillNeeded, _stopping.Token)
                 : null;
             if (response is { } reply)
             {

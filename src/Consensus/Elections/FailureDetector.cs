@@ -33,7 +33,6 @@ internal sealed partial class FailureDetector(
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _stopping.Cancel();
 
     private async Task ProbeAsync(Member leader, IPeerLink link)
@@ -43,9 +42,9 @@ internal sealed partial class FailureDetector(
             // After an election timeout, the ordinary timer detects the failure.
             using var limit = new CancellationTokenSource(options.ElectionTimeout, time);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stopping.Token);
-            while (await NeedsAnotherProbeAsync(leader, link, either.Token).ConfigureAwait(false))
+            while (await NeedsAnotherProbeAsync(leader, link, either.Token))
             {
-                await Task.Delay(_probeInterval, time, either.Token).ConfigureAwait(false);
+                await Task.Delay(_probeInterval, time, either.Token);
             }
         }
         catch (OperationCanceledException)
@@ -61,7 +60,7 @@ internal sealed partial class FailureDetector(
         try
         {
             // The probe requests a read index. A node that responds without one may be exiting, or may have restarted.
-            return await link.ConfirmAsync(limit.Token).ConfigureAwait(false) is null && IsLastLeader(leader.Id);
+            return await link.ConfirmAsync(limit.Token) is null && IsLastLeader(leader.Id);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// simply resume here.
 /// </summary>
 /// <param name="raft">This node. It can hand over only once it has committed in its term (LeadsWithCommit).</param>
-/// <param name="log">Its log.</param>
 /// <param name="peers">The voters, this node among them.</param>
 /// <param name="proposer">Accepts the writes.</param>
 /// <param name="leaders">Reports who leads.</param>
@@ -44,7 +43,6 @@ internal sealed class HandOver(
     public Func<string, int>? PriorityOf { private get; init; }
 
     /// <summary>Hands over to one node.</summary>
-    /// <param name="id">Its id.</param>
     /// <param name="cancellation">Cancels the wait for an earlier transfer, and for the successor to catch up.</param>
     public async ValueTask<LeadershipResult> ToAsync(string id, CancellationToken cancellation)
     {
@@ -55,7 +53,7 @@ internal sealed class HandOver(
             );
         }
 
-        using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
+        using (await _transferLock.AcquireAsync(cancellation))
         {
             if (!raft.LeadsWithCommit)
             {
@@ -64,7 +62,7 @@ internal sealed class HandOver(
 
             if (successor.IsRemote)
             {
-                return await TransferAsync(successor, cancellation).ConfigureAwait(false);
+                return await TransferAsync(successor, cancellation);
             }
 
             // The successor is this node, which already leads.
@@ -75,7 +73,7 @@ internal sealed class HandOver(
     /// <summary>Hands over to the voter that is best suited, or to the next one if that fails.</summary>
     public async ValueTask<LeadershipResult> ToAnyAsync(CancellationToken cancellation)
     {
-        using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
+        using (await _transferLock.AcquireAsync(cancellation))
         {
             var rejections = new List<string>();
             var term = leaderTerm();
@@ -95,7 +93,7 @@ internal sealed class HandOver(
                     return new LeadershipResult.NotLeader();
                 }
 
-                var result = await TransferAsync(successor, cancellation).ConfigureAwait(false);
+                var result = await TransferAsync(successor, cancellation);
                 if (result is not LeadershipResult.Rejected rejected)
                 {
                     return result;
@@ -121,13 +119,12 @@ internal sealed class HandOver(
 
         // While writes continue, wait until the successor has the log as it is now, so that the pause is short.
         var isNearlyCaughtUp = await WaitForMatchAsync(
-                successor,
-                term,
-                log.LastIndex,
-                options.ElectionTimeout + StepLimit(successor),
-                cancellation
-            )
-            .ConfigureAwait(false);
+            successor,
+            term,
+            log.LastIndex,
+            options.ElectionTimeout + StepLimit(successor),
+            cancellation
+        );
         if (!isNearlyCaughtUp)
         {
             return new LeadershipResult.Rejected(TooFarBehind(successor, term));
@@ -136,7 +133,7 @@ internal sealed class HandOver(
         proposer.Pause();
         try
         {
-            return await CompleteTransferAsync(successor, term).ConfigureAwait(false);
+            return await CompleteTransferAsync(successor, term);
         }
         finally
         {
@@ -154,15 +151,14 @@ internal sealed class HandOver(
         using var limit = new CancellationTokenSource(timeout, time);
         try
         {
-            await proposer.DrainAsync().WaitAsync(limit.Token).ConfigureAwait(false);
+            await proposer.DrainAsync().WaitAsync(limit.Token);
         }
         catch (OperationCanceledException)
         {
             return new LeadershipResult.Rejected("writes that are under way are not committed in time");
         }
 
-        var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, timeout, limit.Token)
-            .ConfigureAwait(false);
+        var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, timeout, limit.Token);
         if (!hasWholeLog)
         {
             return new LeadershipResult.Rejected(TooFarBehind(successor, term));
@@ -171,7 +167,7 @@ internal sealed class HandOver(
         try
         {
             // Order the successor to campaign. It responds with a reason if it declines.
-            var rejection = await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false);
+            var rejection = await successor.Link!.TakeOverAsync(term, CancellationToken.None);
             if (rejection is not null)
             {
                 return new LeadershipResult.Rejected($"{id} {rejection}");
@@ -183,7 +179,7 @@ internal sealed class HandOver(
             // decides.
         }
 
-        return await OutcomeAsync(successor.Member, successor.Link!, timeout).ConfigureAwait(false);
+        return await OutcomeAsync(successor.Member, successor.Link!, timeout);
     }
 
     // Waits for the election that the successor has started, and reports who won it.
@@ -193,8 +189,8 @@ internal sealed class HandOver(
         var self = peers.First(peer => !peer.IsRemote).Member;
         try
         {
-            await leaders.WaitForChangeAsync(self, timeout, limit.Token).ConfigureAwait(false);
-            var leader = await leaders.WaitAsync(limit.Token).ConfigureAwait(false);
+            await leaders.WaitForChangeAsync(self, timeout, limit.Token);
+            var leader = await leaders.WaitAsync(limit.Token);
             if (leader != successor)
             {
                 return new LeadershipResult.Rejected(
@@ -202,7 +198,7 @@ internal sealed class HandOver(
                 );
             }
 
-            await WaitUntilServingAsync(link, limit.Token).ConfigureAwait(false);
+            await WaitUntilServingAsync(link, limit.Token);
             return new LeadershipResult.Done(successor);
         }
         catch (OperationCanceledException)
@@ -219,7 +215,7 @@ internal sealed class HandOver(
     {
         try
         {
-            await FollowerReadIndex.GetAsync(link, limit).ConfigureAwait(false);
+            await FollowerReadIndex.GetAsync(link, limit);
         }
         catch (OperationCanceledException)
         {
@@ -239,8 +235,7 @@ internal sealed class HandOver(
         using var limit = new TimeLimit(timeout, time, cancellation);
         return await _matches
             .GetValue(successor, peer => new VoterMatches([peer], leaderTerm))
-            .WaitAsync(term, index, limit.Token)
-            .ConfigureAwait(false);
+            .WaitAsync(term, index, limit.Token);
     }
 
     // On a full link even the quickest call has queued, and writes must not pause for a multiple of that.

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// this node processes it, so that a slow disk is not mistaken for a silent leader. Every append passes here, so it
 /// takes no lock.
 /// </summary>
-/// <param name="time">The clock.</param>
 internal sealed class LeaderContact(TimeProvider time)
 {
     private readonly long _startedAt = time.GetTimestamp();

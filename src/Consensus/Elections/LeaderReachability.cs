@@ -35,27 +35,26 @@ internal sealed partial class LeaderReachability(
     public string? UnreachableReason(string? leader) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == leader ? failure.Why : null;
 
-    /// <inheritdoc/>
     protected override async Task RunAsync(CancellationToken token)
     {
         while (true)
         {
             // Probe four times as often after a failure, to confirm it or to notice the recovery soon.
             var pause = options.ElectionTimeout * (_failure is null ? 2 : 0.5);
-            await SharedTimer.DelayAsync(pause, time, token).ConfigureAwait(false);
+            await SharedTimer.DelayAsync(pause, time, token);
             var leader = knownLeader.Leader;
 
             // Only other nodes have a link (a connection), so this branch is for a follower.
             if (leader is not null && peers.Find(leader.Id)?.Link is { } link)
             {
-                await ProbeAsync(leader.Id, link, token).ConfigureAwait(false);
+                await ProbeAsync(leader.Id, link, token);
                 continue;
             }
 
             _failure = null;
             if (leader?.Id == options.Self.Id)
             {
-                await YieldIfUnreachableAsync(token).ConfigureAwait(false);
+                await YieldIfUnreachableAsync(token);
             }
         }
     }
@@ -65,7 +64,7 @@ internal sealed partial class LeaderReachability(
         var count = _failure is { } before && before.Leader == leader ? before.Count : 0;
         try
         {
-            await link.ConfirmAsync(token).ConfigureAwait(false);
+            await link.ConfirmAsync(token);
             _failure = null;
             if (count >= FailuresInARow)
             {
@@ -109,7 +108,7 @@ internal sealed partial class LeaderReachability(
         var names = string.Join(", ", disconnected.Select(peer => peer.Member.Id));
         Log.HandsOver(logger, names);
         // Without a named successor, the member with the longest log takes over.
-        await changes.HandOverAsync(to: null, token).ConfigureAwait(false);
+        await changes.HandOverAsync(to: null, token);
     }
 
     private bool HasHandedOverRecently() =>

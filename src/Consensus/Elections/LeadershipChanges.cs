@@ -50,9 +50,7 @@ internal sealed partial class LeadershipChanges(
         }
 
         var term = persistent.LeaderTerm;
-        var result = to is null
-            ? await handOver.ToAnyAsync(cancellation).ConfigureAwait(false)
-            : await handOver.ToAsync(to, cancellation).ConfigureAwait(false);
+        var result = to is null ? await handOver.ToAnyAsync(cancellation) : await handOver.ToAsync(to, cancellation);
         switch (result)
         {
             // A hand-over to this node itself succeeds without any change, and is not logged.
@@ -71,7 +69,7 @@ internal sealed partial class LeadershipChanges(
     public async ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation)
     {
         // A failover is only for a cluster without a working leader.
-        if (await LiveLeaderAsync(cancellation).ConfigureAwait(false) is { } alive)
+        if (await LiveLeaderAsync(cancellation) is { } alive)
         {
             return alive.Id == options.Self.Id
                 ? new LeadershipResult.Done(alive)
@@ -91,9 +89,11 @@ internal sealed partial class LeadershipChanges(
             {
                 // Wait until a leader is known, but at most about as long as one election takes.
                 elector.RequestCampaign(isRequested: true);
-                await knownLeader
-                    .Watch.WaitForChangeAsync(known: null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
-                    .ConfigureAwait(false);
+                await knownLeader.Watch.WaitForChangeAsync(
+                    known: null,
+                    ElectionRules.SlotOf(options.ElectionTimeout),
+                    cancellation
+                );
                 if (knownLeader.Leader is { } leader)
                 {
                     return leader.Id == options.Self.Id
@@ -121,7 +121,7 @@ internal sealed partial class LeadershipChanges(
     /// </summary>
     public async ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation)
     {
-        using (await _drains.AcquireAsync(cancellation).ConfigureAwait(false))
+        using (await _drains.AcquireAsync(cancellation))
         {
             if (elector.IsDrained != drained)
             {
@@ -133,11 +133,7 @@ internal sealed partial class LeadershipChanges(
             }
 
             // If no other node can lead, undo the drain. On a follower the result is NotLeader, and the drain stands.
-            if (
-                drained
-                && await HandOverAsync(to: null, cancellation).ConfigureAwait(false)
-                    is LeadershipResult.Rejected rejected
-            )
+            if (drained && await HandOverAsync(to: null, cancellation) is LeadershipResult.Rejected rejected)
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
@@ -155,7 +151,7 @@ internal sealed partial class LeadershipChanges(
     {
         try
         {
-            await knownLeader.WaitForFirstCommitAsync(cancellation).ConfigureAwait(false);
+            await knownLeader.WaitForFirstCommitAsync(cancellation);
         }
         catch (OperationCanceledException)
         {
@@ -172,7 +168,7 @@ internal sealed partial class LeadershipChanges(
         elector.BeginStop();
         if (peers.Voters.Length > 1)
         {
-            await HandOverAsync(to: null, cancellation).ConfigureAwait(false);
+            await HandOverAsync(to: null, cancellation);
         }
     }
 
@@ -185,7 +181,7 @@ internal sealed partial class LeadershipChanges(
         using var expiry = new CancellationTokenSource(options.ElectionTimeout * 2, time);
         try
         {
-            await ResignAsync(expiry.Token).ConfigureAwait(false);
+            await ResignAsync(expiry.Token);
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
@@ -210,8 +206,8 @@ internal sealed partial class LeadershipChanges(
 
     public async ValueTask DisposeAsync()
     {
-        await _disposing.CancelAsync().ConfigureAwait(false);
-        await _drainedHandOver.ConfigureAwait(false);
+        await _disposing.CancelAsync();
+        await _drainedHandOver;
         _disposing.Dispose();
     }
 
@@ -223,18 +219,16 @@ internal sealed partial class LeadershipChanges(
     private async Task HandOverWhileDrainedAsync(Task before, CancellationToken token)
     {
         // Chain the tasks, so that they don't overlap, and DisposeAsync need only await the last.
-        await before.ConfigureAwait(false);
+        await before;
         try
         {
             while (elector.IsDrained && raft.IsLeading)
             {
-                await knownLeader.WaitForFirstCommitAsync(token).ConfigureAwait(false);
-                if (await HandOverAsync(to: null, token).ConfigureAwait(false) is not LeadershipResult.Done)
+                await knownLeader.WaitForFirstCommitAsync(token);
+                if (await HandOverAsync(to: null, token) is not LeadershipResult.Done)
                 {
                     // Try again after an election timeout, or as soon as the leader changes.
-                    await knownLeader
-                        .Watch.WaitForChangeAsync(knownLeader.Leader, options.ElectionTimeout, token)
-                        .ConfigureAwait(false);
+                    await knownLeader.Watch.WaitForChangeAsync(knownLeader.Leader, options.ElectionTimeout, token);
                 }
             }
         }
@@ -253,7 +247,7 @@ internal sealed partial class LeadershipChanges(
         }
 
         using var limit = new TimeLimit(options.ElectionTimeout, time, cancellation);
-        return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null
+        return await readIndex.ConfirmLeadershipAsync(limit.Token) is not null
             // The leader may have changed during the confirmation, so prefer the one that is known now.
             ? knownLeader.Leader ?? leader
             : null;

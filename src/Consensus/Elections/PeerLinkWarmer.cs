@@ -11,7 +11,6 @@ internal sealed class PeerLinkWarmer(PeerTable peers, ConsensusOptions options) 
 {
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(1);
 
-    /// <inheritdoc/>
     protected override async Task RunAsync(CancellationToken token)
     {
         var pause = SharedTimer.RoundDown(options.ElectionTimeout < _maxPause ? options.ElectionTimeout : _maxPause);
@@ -19,8 +18,8 @@ internal sealed class PeerLinkWarmer(PeerTable peers, ConsensusOptions options) 
         {
             // Read the members in each round, because they can change.
             var links = peers.All.Select(peer => peer.Link).OfType<IPeerLink>();
-            await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask())).ConfigureAwait(false);
-            await SharedTimer.DelayAsync(pause, TimeProvider.System, token).ConfigureAwait(false);
+            await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask()));
+            await SharedTimer.DelayAsync(pause, TimeProvider.System, token);
         }
     }
 }

@@ -35,7 +35,7 @@ internal static class ForwardedProposals
         }
 
         proposer.ProposeWaiting();
-        return Array.ConvertAll(await Task.WhenAll(proposals).ConfigureAwait(false), WithoutDiskFullRejections);
+        return Array.ConvertAll(await Task.WhenAll(proposals), WithoutDiskFullRejections);
     }
 
     /// <summary>

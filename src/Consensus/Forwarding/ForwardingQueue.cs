@@ -58,10 +58,11 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
         }
 
         Send();
-        await using var registration = cancellation
-            .UnsafeRegister(static state => ((PendingBatch)state!).Cancel(), pending)
-            .ConfigureAwait(false);
-        return await pending.Task.ConfigureAwait(false);
+        await using var registration = cancellation.UnsafeRegister(
+            static state => ((PendingBatch)state!).Cancel(),
+            pending
+        );
+        return await pending.Task;
     }
 
     /// <summary>
@@ -142,8 +143,7 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
         try
         {
             replaced.ThrowIfCancellationRequested();
-            responses = await link.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
-                .ConfigureAwait(false);
+            responses = await link.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced);
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {

@@ -28,7 +28,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     }
 
     /// <summary>Creates a node from its storage.</summary>
-    /// <param name="options">The settings.</param>
     /// <param name="storage">The node's rows, log, term and vote; the caller disposes them after the node.</param>
     /// <param name="loggers">For the node's log lines.</param>
     /// <param name="time">The clock; the system's when null.</param>
@@ -43,22 +42,17 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         Action<int, string>? stop = null
     ) => new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
 
-    /// <inheritdoc/>
     TimeProvider IClusterStatus.Clock => Clock;
 
     /// <inheritdoc cref="IClusterStatus.Clock"/>
     public ClusterClock Clock => _parts.Clock;
 
-    /// <inheritdoc/>
     public ConsensusStatus Status => _parts.Report.Status;
 
-    /// <inheritdoc/>
     public LeadershipInfo Leadership => _parts.Report.Leadership;
 
-    /// <inheritdoc/>
     public int StateVersion => _parts.Report.StateVersion;
 
-    /// <inheritdoc/>
     public ulong HistoryId => _parts.Replicas.HistoryId;
 
     /// <summary>
@@ -82,10 +76,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public ConsensusFigures Figures => _parts.Report.Figures;
 
-    /// <inheritdoc/>
     public IReadOnlyList<MemberStatus> VotersLowOnSpace => _parts.Report.VotersLowOnSpace;
 
     /// <summary>
@@ -94,7 +86,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// </summary>
     public long CostLimit => Core.Proposer.Admission?.MaxCost ?? long.MaxValue;
 
-    /// <inheritdoc/>
     public long LedTerm => Core.KnownLeader.LedTerm;
 
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
@@ -114,7 +105,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
     public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
 
-    /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
@@ -122,30 +112,23 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         bool deferred = false
     ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred);
 
-    /// <inheritdoc/>
     public void ProposeDeferred() => Core.Proposer.ProposeWaiting();
 
-    /// <inheritdoc/>
     public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) =>
         Core.Progress.Applied.WaitAsync(index, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) =>
         _parts.Revisions.WaitAsync(revision, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) =>
         Core.KnownLeader.Watch.WaitAsync(cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
         Core.KnownLeader.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval * 2, cancellation);
 
-    /// <inheritdoc/>
     public void Fail(StorageException failed) =>
         _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
-    /// <inheritdoc/>
     public TokenBucket? CopyRate => _parts.SnapshotRate;
 
     /// <summary>
@@ -154,9 +137,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// </summary>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
-        var copy = await _parts
-            .Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token)
-            .ConfigureAwait(false);
+        var copy = await _parts.Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token);
         return new RowSnapshot(
             copy.Folder,
             copy.Manifest.Position,
@@ -165,11 +146,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         );
     }
 
-    /// <inheritdoc/>
     public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
         Core.Versions.AllowAsync(version, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<Proposal[]?> ProposeToAsync(
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
@@ -177,40 +156,30 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         CancellationToken cancellation
     ) => _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
         Core.ChangeMembersAsync(change, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation) =>
         Core.KnownLeader.Watch.WaitForChangeAsync(known, limit, cancellation);
 
-    /// <inheritdoc/>
     public CancellationToken WhenReplaced(Member leader) => Core.KnownLeader.Watch.Replacement.WhenReplaced(leader);
 
-    /// <inheritdoc/>
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>
         Core.LeadershipChanges.HandOverAsync(to, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation) =>
         Core.LeadershipChanges.FailOverAsync(cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation) =>
         Core.LeadershipChanges.DrainAsync(drained, cancellation);
 
-    /// <inheritdoc/>
     public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) =>
         Core.LeadershipChanges.LeadsSoonAsync(cancellation);
 
-    /// <inheritdoc/>
     public ValueTask ResignAsync(CancellationToken cancellation) => Core.LeadershipChanges.ResignAsync(cancellation);
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();
 }

@@ -189,7 +189,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     /// <summary>Starts to follow, and to take part in elections.</summary>
     public async Task StartAsync(CancellationToken token)
     {
-        await Core.StartAsync(() => Server.Open(_service), token).ConfigureAwait(false);
+        await Core.StartAsync(() => Server.Open(_service), token);
         Core.Reachability.Start();
         _compactor.Start();
     }
@@ -197,18 +197,17 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     /// <summary>Stops following and leading, and finishes applying what is committed.</summary>
     public async Task StopAsync(CancellationToken token)
     {
-        await Core.StopAsync(Server.Close, token).ConfigureAwait(false);
-        await _applying.DrainAsync(token).ConfigureAwait(false);
+        await Core.StopAsync(Server.Close, token);
+        await _applying.DrainAsync(token);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _compactor.DisposeAsync().ConfigureAwait(false);
-        await Core.DisposeAsync().ConfigureAwait(false);
-        await _applying.CloseAsync().ConfigureAwait(false);
-        await Snapshots.DisposeAsync().ConfigureAwait(false);
-        await _receiver.DisposeAsync().ConfigureAwait(false);
+        await _compactor.DisposeAsync();
+        await Core.DisposeAsync();
+        await _applying.CloseAsync();
+        await Snapshots.DisposeAsync();
+        await _receiver.DisposeAsync();
     }
 
     /// <summary>If the disk is monitored, a leader admits only the proposals that fit on a majority.</summary>

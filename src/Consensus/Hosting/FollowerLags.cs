@@ -15,7 +15,6 @@ internal static class FollowerLags
     /// <summary>How far a member is behind.</summary>
     /// <param name="member">Its id.</param>
     /// <param name="match">The last index on its disk.</param>
-    /// <param name="log">The leader's log.</param>
     /// <param name="now">The time.</param>
     public static FollowerLag Of(string member, long match, IRaftLog log, DateTimeOffset now)
     {

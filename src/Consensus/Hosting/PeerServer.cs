@@ -62,7 +62,7 @@ internal sealed partial class PeerServer(
     {
         try
         {
-            await ServeFramesAsync(connection).ConfigureAwait(false);
+            await ServeFramesAsync(connection);
         }
         catch (Exception lost)
             when (lost
@@ -80,7 +80,7 @@ internal sealed partial class PeerServer(
     private async Task ServeFramesAsync(ConnectionContext connection)
     {
         await using var served = new ServedConnection(connection);
-        if (await ReadHelloOrRejectAsync(connection, served).ConfigureAwait(false) is not { } hello)
+        if (await ReadHelloOrRejectAsync(connection, served) is not { } hello)
         {
             return;
         }
@@ -89,20 +89,19 @@ internal sealed partial class PeerServer(
         try
         {
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
-            await served.RespondAsync(new(Frame.Welcome(ExchangeTestimonies(hello, protocol)))).ConfigureAwait(false);
+            await served.RespondAsync(new(Frame.Welcome(ExchangeTestimonies(hello, protocol))));
             served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
-            while (await served.ReadAsync().ConfigureAwait(false) is { } frame)
+            while (await served.ReadAsync() is { } frame)
             {
                 if (frame.Kind == FrameKind.Append && hello.Channel is (PeerChannel.Entries or PeerChannel.Heartbeats))
                 {
                     var (append, entries, frames) = served.JoinAppends(frame.Body);
                     ThrowIfNoLongerServed(connection, hello);
-                    var reply = await AppendAsync(hello.From, protocol, append, entries, connection.ConnectionClosed)
-                        .ConfigureAwait(false);
+                    var reply = await AppendAsync(hello.From, protocol, append, entries, connection.ConnectionClosed);
                     for (; frames > 0; frames--)
                     {
-                        await served.RespondAsync(new(reply)).ConfigureAwait(false);
+                        await served.RespondAsync(new(reply));
                     }
 
                     continue;
@@ -122,9 +121,7 @@ internal sealed partial class PeerServer(
                 var response = RespondAsync(hello.From, hello.Channel, frame, connection.ConnectionClosed);
                 var overlaps =
                     hello.Channel is PeerChannel.Questions or PeerChannel.Proposals or PeerChannel.CopyWrites;
-                await served
-                    .RespondAsync(overlaps ? response : new(await response.ConfigureAwait(false)))
-                    .ConfigureAwait(false);
+                await served.RespondAsync(overlaps ? response : new(await response));
             }
         }
         finally
@@ -140,7 +137,7 @@ internal sealed partial class PeerServer(
         ServedConnection served
     )
     {
-        if (await served.ReadAsync().ConfigureAwait(false) is not { } first)
+        if (await served.ReadAsync() is not { } first)
         {
             return null;
         }
@@ -153,7 +150,7 @@ internal sealed partial class PeerServer(
                 Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
             }
 
-            await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, rejection))).ConfigureAwait(false);
+            await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, rejection)));
             return null;
         }
 
@@ -163,7 +160,7 @@ internal sealed partial class PeerServer(
         {
             var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
             Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
-            await served.RespondAsync(new(Frame.Removed(removed.By.Index, message))).ConfigureAwait(false);
+            await served.RespondAsync(new(Frame.Removed(removed.By.Index, message)));
             return null;
         }
 
@@ -319,9 +316,7 @@ internal sealed partial class PeerServer(
     {
         // An older leader would ignore this node's report that it is still recovering from a lost disk.
         var leaderSupportsRecovery = protocol >= Frame.FirstWithRecovery;
-        var reply = await Handler
-            .AppendAsync(leader, append, entries, leaderSupportsRecovery, token)
-            .ConfigureAwait(false);
+        var reply = await Handler.AppendAsync(leader, append, entries, leaderSupportsRecovery, token);
 
         // The leader needs this node's free space, to reject writes that would not fit on a majority.
         var diskSpace = options.DiskSpace?.Invoke();
@@ -347,15 +342,13 @@ internal sealed partial class PeerServer(
         switch (channel, frame.Kind)
         {
             case (PeerChannel.Votes, FrameKind.Vote):
-                return Frame.VoteReply(
-                    await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false)
-                );
+                return Frame.VoteReply(await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token));
 
             case (PeerChannel.Questions, FrameKind.Confirm):
                 // A follower requests a read index. The default, index 0, tells it that this node can't confirm its
                 // leadership. The reply also carries this node's wall clock and the cluster time, by which the follower
                 // checks its own clock.
-                var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
+                var readIndex = await handler.ReadIndexAsync(token) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,
                     readIndex.Index,
@@ -366,24 +359,22 @@ internal sealed partial class PeerServer(
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
                 // The leader hands over to this node. The body is the leader's term.
-                var rejection = await handler
-                    .TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
-                    .ConfigureAwait(false);
+                var rejection = await handler.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token);
                 // An empty text means that this node campaigns, as the leader has ordered.
                 return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
 
             case (PeerChannel.Proposals, FrameKind.Propose):
                 return ForwardingFrames.ProposeReply(
-                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false),
+                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token),
                     handler.Mark
                 );
 
             case (PeerChannel.CopyWrites or PeerChannel.CopyReads or PeerChannel.CopyComparisons, FrameKind.Copies):
                 // The "copies" are the replicas of tables without a leader.
-                return await handler.HandleReplicaRequestAsync(channel, frame.Body, token).ConfigureAwait(false);
+                return await handler.HandleReplicaRequestAsync(channel, frame.Body, token);
 
             case (PeerChannel.Snapshots, _):
-                return await handler.ReceiveSnapshotAsync(frame.Kind, frame.Body, token).ConfigureAwait(false);
+                return await handler.ReceiveSnapshotAsync(frame.Kind, frame.Body, token);
 
             default:
                 throw new InvalidDataException($"a {frame.Kind} frame on the connection for {channel}");

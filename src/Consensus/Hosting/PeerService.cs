@@ -53,12 +53,12 @@ internal sealed class PeerService(
     async ValueTask<Proposal[]?[]> IPeerHandler.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
     {
         // A newly elected leader must first commit an entry of its own term.
-        await core.KnownLeader.WaitForFirstCommitAsync(token).ConfigureAwait(false);
+        await core.KnownLeader.WaitForFirstCommitAsync(token);
         // When a disk is low, return null for each batch. The follower then forwards the complete requests instead, and
         // the request layer decides which writes are still allowed, and words the rejection.
         return options.DiskSpace?.Invoke().IsLow == true || report.VotersLowOnSpace.Count > 0
             ? new Proposal[]?[batches.Length]
-            : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time).ConfigureAwait(false);
+            : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time);
     }
 
     ValueTask<byte[]> IPeerHandler.ReceiveSnapshotAsync(

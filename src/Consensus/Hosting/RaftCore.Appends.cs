@@ -26,7 +26,7 @@ internal sealed partial class RaftCore
         {
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
             var recovery = Rebuild.Stage;
-            var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
+            var result = await ReceiveAppendAsync(leader, request, entries, token);
             var mayRespond = recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery;
             if (mayRespond)
             {
@@ -41,7 +41,7 @@ internal sealed partial class RaftCore
 
             // A leader of an older version counts every response, so it gets none until this node knows its term. The
             // request is then checked again, against that term.
-            await Rebuild.TermKnown.WaitAsync(token).ConfigureAwait(false);
+            await Rebuild.TermKnown.WaitAsync(token);
         }
     }
 
@@ -77,15 +77,14 @@ internal sealed partial class RaftCore
         try
         {
             var result = await Raft.OnAppendAsync(
-                    leader,
-                    request.Term,
-                    entries,
-                    request.PreviousIndex,
-                    request.PreviousTerm,
-                    request.Committed,
-                    token
-                )
-                .ConfigureAwait(false);
+                leader,
+                request.Term,
+                entries,
+                request.PreviousIndex,
+                request.PreviousTerm,
+                request.Committed,
+                token
+            );
             // The sender is accepted as the leader unless this node has a later term, even if the entries do not fit.
             isAccepted = result.Term <= request.Term;
             return result;

@@ -29,10 +29,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
 
-    /// <param name="options">The settings.</param>
     /// <param name="storage">The node's disk.</param>
     /// <param name="linkTo">Creates the link to another member. It is first called when the core starts.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="random">Returns random numbers from 0 up to 1.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line.</param>
     /// <param name="loggers">For the log lines.</param>
@@ -317,19 +315,19 @@ internal sealed partial class RaftCore : IAsyncDisposable
     {
         // A new cluster first gets its state version, because that is a membership change too, and only one may run at
         // a time. InitializeAsync returns false if this node does not lead, or the time is up.
-        if (Versions.NeedsInitialVersion && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false))
+        if (Versions.NeedsInitialVersion && !await Versions.InitializeAsync(cancellation))
         {
             return new MembershipResponse.NotLeader();
         }
 
-        return await ChangeUnlessPausedAsync(change, cancellation).ConfigureAwait(false);
+        return await ChangeUnlessPausedAsync(change, cancellation);
     }
 
     /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>
     public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
     {
-        await KnownLeader.WaitForFirstCommitAsync(token).ConfigureAwait(false);
-        return await LeaderIndex.GetAsync(token).ConfigureAwait(false) is { } index
+        await KnownLeader.WaitForFirstCommitAsync(token);
+        return await LeaderIndex.GetAsync(token) is { } index
             ? new ReadIndexReply(index, _storage.Log.LastIndex)
             : null;
     }
@@ -347,7 +345,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Persistent.LeadAlone();
         }
 
-        await Raft.StartAsync(token).ConfigureAwait(false);
+        await Raft.StartAsync(token);
         listen();
         _linkWarmer.Start();
         Elector.Start();
@@ -361,19 +359,18 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <param name="token">Cancels the stop.</param>
     public async Task StopAsync(Action close, CancellationToken token)
     {
-        await StopElectionsAsync().ConfigureAwait(false);
+        await StopElectionsAsync();
         close();
-        await Raft.StopAsync(token).ConfigureAwait(false);
+        await Raft.StopAsync(token);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await LeadershipChanges.DisposeAsync().ConfigureAwait(false);
-        await StopElectionsAsync().ConfigureAwait(false);
-        await _membershipManager.DisposeAsync().ConfigureAwait(false);
-        await Rebuild.DisposeAsync().ConfigureAwait(false);
-        await Raft.DisposeAsync().ConfigureAwait(false);
+        await LeadershipChanges.DisposeAsync();
+        await StopElectionsAsync();
+        await _membershipManager.DisposeAsync();
+        await Rebuild.DisposeAsync();
+        await Raft.DisposeAsync();
         foreach (var peer in Peers.All)
         {
             peer.Close();
@@ -391,9 +388,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private async Task StopElectionsAsync()
     {
         Detector.Dispose();
-        await Reachability.DisposeAsync().ConfigureAwait(false);
-        await Elector.DisposeAsync().ConfigureAwait(false);
-        await _linkWarmer.DisposeAsync().ConfigureAwait(false);
+        await Reachability.DisposeAsync();
+        await Elector.DisposeAsync();
+        await _linkWarmer.DisposeAsync();
     }
 
     /// <summary>Sets the callbacks from earlier components to later ones. None is called before the start.</summary>

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// without it a node would regard its last writes as uncommitted after a crash, and let a rolled-back majority replace
 /// them silently. The file is not synced, because an older value is still true.
 /// </summary>
-/// <param name="disk">The disk.</param>
 /// <param name="folder">The data folder.</param>
 internal sealed class CommitMarker(IDisk disk, string folder)
 {

@@ -42,7 +42,6 @@ public interface IRaftLog : IAsyncDisposable
     long? TermAt(long index);
 
     /// <summary>Appends a leader's own entry.</summary>
-    /// <param name="term">The leader's term.</param>
     /// <param name="kind">What the entry is.</param>
     /// <param name="payload">The content. The log keeps it without copying, so it must never change again.</param>
     /// <returns>Its index.</returns>

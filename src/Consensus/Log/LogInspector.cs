@@ -3,15 +3,12 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>One thing found in a log's folder.</summary>
-/// <param name="File">The file's name.</param>
 /// <param name="Offset">Where in it, in bytes.</param>
 public abstract record LogFinding(string File, long Offset)
 {
     /// <summary>A segment begins.</summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Sequence">The segment's number.</param>
     /// <param name="BaseIndex">The log's last index when the segment began.</param>
-    /// <param name="BaseTerm">Its term.</param>
     /// <param name="IsReset">
     /// Whether the log was reset here after a snapshot, which makes all earlier segments void.
     /// </param>
@@ -22,12 +19,10 @@ public abstract record LogFinding(string File, long Offset)
     /// A segment that is void because the log was reset in a later one. The next start removes it, whatever it
     /// contains.
     /// </summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Since">The file in which the log was reset.</param>
     public sealed record Void(string File, string Since) : LogFinding(File, 0);
 
     /// <summary>An intact record.</summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it begins.</param>
     /// <param name="Entry">The entry, which replaces all entries at and after its index.</param>
     /// <param name="PreviousTerm">The term of the entry before it.</param>
@@ -38,17 +33,14 @@ public abstract record LogFinding(string File, long Offset)
         : LogFinding(File, Offset);
 
     /// <summary>A marker that says that everything before it was synced.</summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it is.</param>
     public sealed record Marked(string File, long Offset) : LogFinding(File, Offset);
 
     /// <summary>What a crash left of a batch that was never reported as synced.</summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it begins.</param>
     public sealed record Torn(string File, long Offset) : LogFinding(File, Offset);
 
     /// <summary>Damaged data. The rest of the file is not read.</summary>
-    /// <param name="File">The file's name.</param>
     /// <param name="Offset">Where it begins.</param>
     /// <param name="What">What is wrong.</param>
     public sealed record Damaged(string File, long Offset, string What) : LogFinding(File, Offset);

@@ -8,8 +8,6 @@ internal static class LogOpening
     private const int CopyBytes = 1 << 20;
 
     /// <summary>Makes sure that what was read is on the disk, and finds the segment in which to continue.</summary>
-    /// <param name="disk">The disk.</param>
-    /// <param name="folder">The log's folder.</param>
     /// <param name="recovered">What was read.</param>
     /// <param name="factory">Makes segments.</param>
     /// <param name="options">How the log is used.</param>

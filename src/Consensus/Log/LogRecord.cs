@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </param>
 /// <param name="Kind">A <see cref="LogEntryKind"/>, or <see cref="Mark"/>.</param>
 /// <param name="Index">The entry's index. The entry replaces all entries at and after it.</param>
-/// <param name="Term">The entry's term.</param>
 /// <param name="PreviousTerm">The term of the entry before it.</param>
 internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, long Index, long Term, long PreviousTerm)
 {

@@ -6,9 +6,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// Creates and removes the log's segment files. It keeps one preallocated spare file, so that syncing records writes no
 /// file metadata. The spare becomes a segment only when its header is on disk.
 /// </summary>
-/// <param name="disk">The disk.</param>
-/// <param name="folder">The log's folder.</param>
-/// <param name="options">The log's options.</param>
 /// <param name="salts">
 /// Draws a segment's salt: a random number in all its checksums, so that old data in a reused file never matches.
 /// </param>

@@ -87,7 +87,6 @@ internal readonly record struct SegmentHeader(
 
     /// <summary>Reads a header.</summary>
     /// <param name="source">The file's beginning, at least <see cref="Bytes"/> when the file has them.</param>
-    /// <param name="header">The header.</param>
     /// <returns>The error, or null.</returns>
     public static string? TryRead(ReadOnlySpan<byte> source, out SegmentHeader header)
     {

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// covered them, they were once on disk and are damaged. Otherwise they are what a crash left of the last, unfinished
 /// batch, of which the disk may have kept any part.
 /// </summary>
-/// <param name="file">The segment's file.</param>
 /// <param name="salt">
 /// The segment's random number, which is part of all its checksums, so that old data in a reused file never matches.
 /// </param>

@@ -55,7 +55,7 @@ public sealed partial class SegmentedLog
         }
 
         Complete(abandonedWaiters, synced: false);
-        await reset.Done.Task.ConfigureAwait(false);
+        await reset.Done.Task;
     }
 
     /// <summary>

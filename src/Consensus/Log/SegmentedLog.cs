@@ -61,7 +61,6 @@ public sealed partial class SegmentedLog : IRaftLog
     /// <summary>The first index that can be read; <see cref="LastIndex"/> + 1 if the log is empty.</summary>
     public long FirstIndex => Volatile.Read(ref _firstIndex);
 
-    /// <inheritdoc/>
     public long LastIndex => Volatile.Read(ref _lastIndex);
 
     /// <summary>The index up to which the log is on disk.</summary>
@@ -88,7 +87,6 @@ public sealed partial class SegmentedLog : IRaftLog
         bool mayBeGone = false
     ) => Open(folder, options, fatal ?? FailStop.Now, LocalDisk.Instance, RandomSalt, mayBeGone);
 
-    /// <inheritdoc/>
     public long BytesFrom(long index)
     {
         lock (_gate)
@@ -97,7 +95,6 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <inheritdoc/>
     public long FirstIndexRetaining(long bytes)
     {
         lock (_gate)

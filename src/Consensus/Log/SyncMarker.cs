@@ -14,7 +14,6 @@ internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
 /// copy of a log, looks like one that was never longer; this file reveals the difference. It is not synced itself, so
 /// it does not slow a sync. It may be older than the log, but never newer.
 /// </summary>
-/// <param name="disk">The disk.</param>
 /// <param name="folder">The data folder.</param>
 /// <param name="applies">
 /// Whether the marker applies to the current log. It does not while the node is being rebuilt from the others: the
@@ -142,6 +141,5 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 }

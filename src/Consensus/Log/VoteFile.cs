@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>A term, and the candidate that this node voted for in it.</summary>
 /// <param name="Sequence">How many were saved before it.</param>
-/// <param name="Term">The term.</param>
 /// <param name="VotedFor">An opaque name; empty for no vote.</param>
 internal readonly record struct Vote(long Sequence, long Term, ReadOnlyMemory<byte> VotedFor)
 {

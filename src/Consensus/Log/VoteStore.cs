@@ -26,10 +26,8 @@ public sealed class VoteStore : IVoteStore
         _fatal = fatal;
     }
 
-    /// <inheritdoc/>
     public long Term => _saved.Vote.Term;
 
-    /// <inheritdoc/>
     public ReadOnlyMemory<byte> VotedFor => _saved.Vote.VotedFor;
 
     /// <summary>

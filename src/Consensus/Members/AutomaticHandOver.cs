@@ -38,7 +38,7 @@ internal sealed partial class AutomaticHandOver(
         if (_rules.ChooseSuccessor(persistent.LeaderTerm, leader, others, now()) is { } successor)
         {
             Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : "it has a higher priority");
-            await leadership.HandOverAsync(successor, cancellation).ConfigureAwait(false);
+            await leadership.HandOverAsync(successor, cancellation);
         }
 
         VoterView ViewOf(ConfiguredMember voter) =>

@@ -54,7 +54,7 @@ internal sealed class ConfigurationWatch(
         try
         {
             // The function says whether this node may campaign, which it may not while it is being rebuilt.
-            await raft.AdoptAsync(configuration, () => rebuild.IsComplete).ConfigureAwait(false);
+            await raft.AdoptAsync(configuration, () => rebuild.IsComplete);
             Volatile.Write(ref _adopted, configuration);
         }
         catch (ObjectDisposedException)
@@ -80,7 +80,6 @@ internal sealed class ConfigurationWatch(
     public void RecordLeaderCommit(long index) => Volatile.Write(ref _leaderCommit, index);
 
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
-    /// <param name="commitIndex">This node's commit index.</param>
     /// <remarks>
     /// A node that catches up may pass an old removal, after which it was added again. So a removal counts only once
     /// this node has caught up.
@@ -103,7 +102,6 @@ internal sealed class ConfigurationWatch(
     /// Whether this node has all that the cluster has committed. A leader's commit index shows that only once it is at
     /// an entry of the leader's own term: after a restart it may be as old as a snapshot.
     /// </summary>
-    /// <param name="commitIndex">This node's commit index.</param>
     /// <param name="termOfCommit">The term of that entry; null when the log no longer knows it.</param>
     /// <param name="leaderCommit">The commit index that a leader has sent last.</param>
     /// <param name="term">The current term.</param>

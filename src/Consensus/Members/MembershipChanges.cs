@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="raft">The Raft library's node.</param>
 /// <param name="replicator">Replicates the log while this node leads.</param>
 /// <param name="persistent">Knows the term this node leads in.</param>
-/// <param name="log">The log.</param>
 /// <param name="progress">How far it is committed.</param>
 /// <param name="configurations">The configurations in it.</param>
 /// <param name="peers">The members.</param>
@@ -26,8 +25,6 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="handOver">Hands the leadership over.</param>
 /// <param name="stateVersion">The newest entry format that this node can apply.</param>
 /// <param name="settleTime">How long a leader may need to learn the current state of all members.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">Where it logs.</param>
 internal sealed partial class MembershipChanges(
     string self,
     RaftNode raft,
@@ -125,16 +122,14 @@ internal sealed partial class MembershipChanges(
 
             // 1. Check that the rules allow the change.
             var preparedUnder = configurations.Newest(log);
-            var decision = await DecideAsync(change, cancellation).ConfigureAwait(false);
+            var decision = await DecideAsync(change, cancellation);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
-                return await FinishWithoutProposalAsync(change, decision, cancellation).ConfigureAwait(false);
+                return await FinishWithoutProposalAsync(change, decision, cancellation);
             }
 
             // 2. Wait until the tables without a leader are ready for it.
-            var verdict = await _replicas
-                .WaitUntilReadyAsync(change, next, () => View, cancellation)
-                .ConfigureAwait(false);
+            var verdict = await _replicas.WaitUntilReadyAsync(change, next, () => View, cancellation);
             if (verdict.Rejection is { } rejection)
             {
                 // If this node lost the leadership while it waited, the caller must ask the new leader instead.
@@ -142,7 +137,7 @@ internal sealed partial class MembershipChanges(
             }
 
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
-            var response = await CommitAsync(term, preparedUnder, change, cancellation).ConfigureAwait(false);
+            var response = await CommitAsync(term, preparedUnder, change, cancellation);
             if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
             {
                 return response;
@@ -231,12 +226,12 @@ internal sealed partial class MembershipChanges(
             var decision = rules.Decide(View, change);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
-                return await FinishWithoutProposalAsync(change, decision, cancellation).ConfigureAwait(false);
+                return await FinishWithoutProposalAsync(change, decision, cancellation);
             }
 
             // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
             return configurations.Newest(log).Index == preparedUnder.Index
-                ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
+                ? await ProposeAsync(term, next, cancellation)
                 : new MembershipResponse.Rejected(MembershipRejection.ChangeInProgress, AnotherChange);
         }
         finally
@@ -262,7 +257,7 @@ internal sealed partial class MembershipChanges(
             case MembershipDecision.HandOverFirst:
                 // This leader is to lose its vote. After the hand-over, NotLeader sends the caller to the new leader.
                 Log.HandsOver(logger, change.Id);
-                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Rejected rejected
+                return await handOver(cancellation) is LeadershipResult.Rejected rejected
                     ? new MembershipResponse.Rejected(
                         MembershipRejection.NobodyToLead,
                         $"{change.Id} leads, and can't hand over: {rejected.Why}"
@@ -288,31 +283,30 @@ internal sealed partial class MembershipChanges(
         {
             // A leader that is cut off would leave an entry behind whose outcome nobody knows.
             var confirming = replicator.Current?.ConfirmAsync(progress.Committed);
-            if (confirming is null || !await confirming.WaitAsync(cancellation).ConfigureAwait(false))
+            if (confirming is null || !await confirming.WaitAsync(cancellation))
             {
                 throw new NotLeaderException();
             }
 
-            await adopt(next).ConfigureAwait(false);
-            await raft.ForceReplicationAsync(cancellation).ConfigureAwait(false);
+            await adopt(next);
+            await raft.ForceReplicationAsync(cancellation);
             replication = replicator.ReplicateAsync(entry).AsTask();
             // Without an index the entry was not appended. Awaiting the task throws the reason.
             if (entry.Index == 0)
             {
-                await replication.ConfigureAwait(false);
+                await replication;
             }
         }
         catch (Exception lost)
             when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
             // Nothing was appended, so switch the library back to the newest configuration in the log.
-            await adopt(null).ConfigureAwait(false);
+            await adopt(null);
             return new MembershipResponse.NotLeader();
         }
 
         Log.Proposed(logger, entry.Index, next.ToString(), next.StateVersion);
-        return await WaitForCommitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation)
-            .ConfigureAwait(false);
+        return await WaitForCommitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation);
     }
 
     /// <summary>
@@ -328,7 +322,7 @@ internal sealed partial class MembershipChanges(
         {
             try
             {
-                await replication.WaitAsync(cancellation).ConfigureAwait(false);
+                await replication.WaitAsync(cancellation);
             }
             catch (Exception lost)
                 when (lost is NotLeaderException or ObjectDisposedException
@@ -336,7 +330,7 @@ internal sealed partial class MembershipChanges(
                 )
             {
                 // The leadership was lost, but the entry may still be committed, by this node or a later leader.
-                await progress.Applied.WaitAsync(proposed.Index, cancellation).ConfigureAwait(false);
+                await progress.Applied.WaitAsync(proposed.Index, cancellation);
             }
         }
         catch (OperationCanceledException)

@@ -40,11 +40,10 @@ internal sealed partial class MembershipManager(
             )
         );
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         _stopping.Dispose();
     }
 
@@ -56,15 +55,15 @@ internal sealed partial class MembershipManager(
         {
             while (true)
             {
-                await SharedTimer.DelayAsync(pause, time, _stopping.Token).ConfigureAwait(false);
+                await SharedTimer.DelayAsync(pause, time, _stopping.Token);
 
                 // The connection to a removed member stays open for a while, so that it learns of its removal.
                 notices.Refresh();
                 if (leads())
                 {
-                    await InitializeVersionAsync().ConfigureAwait(false);
-                    await PromoteAsync().ConfigureAwait(false);
-                    await handOver.CheckAsync(changes.View, _stopping.Token).ConfigureAwait(false);
+                    await InitializeVersionAsync();
+                    await PromoteAsync();
+                    await handOver.CheckAsync(changes.View, _stopping.Token);
                 }
                 else
                 {
@@ -88,8 +87,8 @@ internal sealed partial class MembershipManager(
         {
             if (versions.MayBeNew)
             {
-                await progress.Applied.WaitAsync(FirstLogIndex, _stopping.Token).ConfigureAwait(false);
-                await Task.Run(InitializeVersionAsync).ConfigureAwait(false);
+                await progress.Applied.WaitAsync(FirstLogIndex, _stopping.Token);
+                await Task.Run(InitializeVersionAsync);
             }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
@@ -104,7 +103,7 @@ internal sealed partial class MembershipManager(
         // undecided, and gets it here after the last report. The common version is 0 until then.
         if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
         {
-            _ = await versions.InitializeAsync(_stopping.Token).ConfigureAwait(false);
+            _ = await versions.InitializeAsync(_stopping.Token);
         }
     }
 
@@ -124,7 +123,7 @@ internal sealed partial class MembershipManager(
             _caughtUpSince.Remove(learner.Id);
             using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
             var promotion = new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter };
-            var response = await changes.ChangeAsync(promotion, expiry.Token).ConfigureAwait(false);
+            var response = await changes.ChangeAsync(promotion, expiry.Token);
             if (response is MembershipResponse.Rejected rejected)
             {
                 Log.NotPromoted(logger, learner.Id, rejected.Detail);

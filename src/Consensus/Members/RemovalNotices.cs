@@ -59,7 +59,6 @@ internal sealed class RemovalNotices(
         leadership?.AddStreams();
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         foreach (var peer in _formerMembers.Keys)

@@ -55,20 +55,18 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first. The obstacle says why
         // the change must wait; it is null if the replicas are ready.
         var started = time.GetTimestamp();
-        var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
-        var obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation)
-            .ConfigureAwait(false);
+        var isDead = await IsDeadAsync(handler, change, view());
+        var obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation);
 
         // 2. The member may have just died. Wait until that is clear, and if so, prepare without it. Skip this for a
         // leaving member, because only an operator can declare that one dead.
         if (obstacle is not null && !isDead && !IsLeaving(handler, change))
         {
-            await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
-            isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
+            await AwaitResponseOrDeathAsync(change.Id, view, cancellation);
+            isDead = await IsDeadAsync(handler, change, view());
             if (isDead)
             {
-                obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: false, cancellation)
-                    .ConfigureAwait(false);
+                obstacle = await PrepareAsync(handler, change, changesVoters, isAlive: false, cancellation);
             }
         }
 
@@ -123,7 +121,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            await socket.ConnectAsync(address.Host, address.Port, timeout.Token).ConfigureAwait(false);
+            await socket.ConnectAsync(address.Host, address.Port, timeout.Token);
             return true;
         }
         catch (Exception absent) when (absent is SocketException or OperationCanceledException)
@@ -148,7 +146,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         // A member that is removed first transfers its partitions of placed tables.
         if (
             change is MemberChange.Remove
-            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } obstacle
+            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation) is { } obstacle
         )
         {
             return obstacle;
@@ -157,12 +155,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         string? why = null;
         if (changesVoters)
         {
-            why = await handler.PrepareVoteChangeAsync(change.Id, isAlive, cancellation).ConfigureAwait(false);
+            why = await handler.PrepareVoteChangeAsync(change.Id, isAlive, cancellation);
         }
         else if (isAlive)
         {
             // No vote changes, so a learner is removed. It may still have rows to deliver, if it was a voter before.
-            why = await handler.PrepareRemovalAsync(change.Id, cancellation).ConfigureAwait(false);
+            why = await handler.PrepareRemovalAsync(change.Id, cancellation);
         }
 
         return why is null ? null : new RemovalWait(why, IsFinal: false);
@@ -200,7 +198,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
 
         // A paused process is silent too, so its address must not accept connections either.
-        return !await IsListening(member.Member.Peer).ConfigureAwait(false);
+        return !await IsListening(member.Member.Peer);
     }
 
     /// <summary>

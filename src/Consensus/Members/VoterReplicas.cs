@@ -57,7 +57,6 @@ internal sealed class VoterReplicas(
     /// <summary>The revision up to which this node may have lost data that it acknowledged; 0 for none.</summary>
     public long LostUpTo => rebuild.LostUpTo;
 
-    /// <inheritdoc/>
     public IReplicaLink? LinkTo(string id) => peers.Find(id)?.Link;
 
     /// <summary>Passes another replica's request from the peer port to the handler, and returns the response.</summary>

@@ -52,7 +52,6 @@ internal readonly record struct Append(
 /// entries without waiting for replies, as <see cref="Pacing"/> and <see cref="MaxBytes"/> allow. A rejection or a
 /// failure makes it probe again.
 /// </remarks>
-/// <param name="term">The leader's term.</param>
 /// <param name="next">The first index to send.</param>
 /// <param name="chunkBytes">The maximum bytes of entries in one request.</param>
 internal sealed class AppendWindow(long term, long next, int chunkBytes)
@@ -213,7 +212,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
     /// <summary>Records the reply to a request.</summary>
     /// <param name="append">The request.</param>
-    /// <param name="reply">The reply.</param>
     /// <param name="first">The first index in the leader's log.</param>
     /// <returns>Whether only a snapshot can help the member.</returns>
     public bool OnReply(in Append append, in AppendReply reply, long first)

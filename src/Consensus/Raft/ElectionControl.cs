@@ -39,13 +39,12 @@ internal static class ElectionControl
     /// The library also limits the election itself by this timeout, and may start it before this method has put the
     /// usual value back. So the code that starts an election calls <see cref="Restore"/> first.
     /// </remarks>
-    /// <param name="node">The node.</param>
     /// <param name="usualTimeout">The timeout to use afterwards.</param>
     /// <param name="token">Cancels the call before anything is done.</param>
     public static async Task CampaignAsync(RaftCluster<PeerMember> node, TimeSpan usualTimeout, CancellationToken token)
     {
         // Entering and leaving standby mode, in which a node never campaigns, is what restarts the follower state.
-        if (!await node.EnableStandbyModeAsync(token).ConfigureAwait(false))
+        if (!await node.EnableStandbyModeAsync(token))
         {
             return;
         }
@@ -54,7 +53,7 @@ internal static class ElectionControl
         try
         {
             // Not cancelled: a node left in stand-by would never campaign again.
-            await node.RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
+            await node.RevertToNormalModeAsync(CancellationToken.None);
         }
         finally
         {

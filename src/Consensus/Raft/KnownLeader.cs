@@ -74,7 +74,7 @@ internal sealed class KnownLeader
         while (Leader is null && _raft.IsLeading)
         {
             // Stepping down leaves the leader null, which is no change. So check again after each heartbeat interval.
-            await Watch.WaitForChangeAsync(known: null, _options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+            await Watch.WaitForChangeAsync(known: null, _options.HeartbeatInterval, cancellation);
         }
     }
 }

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// come.
 /// </summary>
 /// <param name="leader">Who leads now, as far as this node knows.</param>
-/// <param name="time">The clock.</param>
 internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
 {
     /// <summary>
@@ -64,10 +63,10 @@ internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
     {
         for (var step = 0; step < GraceSteps; step++)
         {
-            await Task.Delay(GraceStep, time).ConfigureAwait(false);
+            await Task.Delay(GraceStep, time);
         }
 
-        await former.Ended.CancelAsync().ConfigureAwait(false);
+        await former.Ended.CancelAsync();
     }
 
     private sealed record Tenure(string Leader, CancellationTokenSource Ended);

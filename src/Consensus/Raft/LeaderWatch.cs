@@ -73,7 +73,7 @@ internal sealed class LeaderWatch(Func<Member?> leader)
             // Poll, because the same member may lose and regain the leadership between two checks. Each job of a
             // leader waits here all the time, on every node, so they share a timer.
             var poll = SharedTimer.DelayAsync(limit, TimeProvider.System, cancellation);
-            await Task.WhenAny(changed, poll).ConfigureAwait(false);
+            await Task.WhenAny(changed, poll);
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class LeaderWatch(Func<Member?> leader)
                 return known;
             }
 
-            await changed.WaitAsync(cancellation).ConfigureAwait(false);
+            await changed.WaitAsync(cancellation);
         }
     }
 }

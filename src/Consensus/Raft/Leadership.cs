@@ -10,14 +10,11 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// to. An entry is committed when a majority has it. A read is confirmed when a majority has replied to requests that
 /// were sent after it began.
 /// </summary>
-/// <param name="term">The term.</param>
 /// <param name="currentTerm">Returns this node's term, which may rise before the library steps down.</param>
 /// <param name="state">Returns this node's state hash, which the members compare with their own.</param>
-/// <param name="log">The log.</param>
 /// <param name="progress">How far it is committed.</param>
 /// <param name="quorum">Decides what a majority is.</param>
 /// <param name="peers">The members.</param>
-/// <param name="options">The settings.</param>
 /// <param name="ended">Cancelled when this node steps down.</param>
 internal sealed class Leadership(
     long term,
@@ -162,7 +159,7 @@ internal sealed class Leadership(
             }
         }
 
-        return await confirmed.Task.ConfigureAwait(false);
+        return await confirmed.Task;
 
         void Ask(PeerMember[]? only)
         {
@@ -227,7 +224,7 @@ internal sealed class Leadership(
             {
                 // A leader counts itself, so it must have the entry too. Only a later term can have replaced it.
                 Volatile.Write(ref _syncingSince, Stopwatch.GetTimestamp());
-                var isSynced = await log.SyncAsync(index).ConfigureAwait(false);
+                var isSynced = await log.SyncAsync(index);
                 Volatile.Write(ref _syncingSince, 0);
                 if (isSynced && !HasEnded)
                 {

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 /// <param name="member">Its name and addresses.</param>
 /// <param name="link">The connections to it; null for this node itself.</param>
-/// <param name="time">The clock.</param>
 internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider time) : IRaftClusterMember, IDisposable
 {
     private readonly bool _remote = link is not null;
@@ -35,7 +34,6 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         ? ClusterMemberStatus.Unknown
         : ClusterMemberStatus.Available;
 
-    /// <inheritdoc/>
     public event Action<ClusterMemberStatusChangedEventArgs>? MemberStatusChanged;
 
     public Member Member => member;
@@ -129,7 +127,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         Func<AppendRequest, CancellationToken, ValueTask<AppendReply>> send = isBypass
             ? link!.BypassAsync
             : link!.AppendAsync;
-        var reply = await CallAsync(send, request, isTimed: request.Entries.Count == 0, token).ConfigureAwait(false);
+        var reply = await CallAsync(send, request, isTimed: request.Entries.Count == 0, token);
         Recovery = reply.Recovery;
         CannotConnectToLeader = reply.CannotConnectToLeader;
         if (reply.Term > request.Term)
@@ -152,12 +150,11 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     public async Task<VoteReply?> RequestVoteAsync(VoteRequest request, Func<bool> isNeeded, CancellationToken token)
     {
-        using var permit = await _voting.AcquireAsync(token).ConfigureAwait(false);
+        using var permit = await _voting.AcquireAsync(token);
         try
         {
             return isNeeded()
                 ? await CallAsync(link!.VoteAsync, request, isTimed: request.Kind == VoteKind.PreVote, token)
-                    .ConfigureAwait(false)
                 : null;
         }
         catch (MemberUnavailableException)
@@ -174,7 +171,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     )
     {
         // No request is sent here. The candidate polls all voters once, and this reports the member's part of that.
-        var voters = await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false);
+        var voters = await Candidate!.CollectVotesAsync(term).WaitAsync(token);
         var isYes = voters.Contains(member.Id);
         if (isYes)
         {
@@ -275,7 +272,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         var started = isTimed ? time.GetTimestamp() : 0;
         try
         {
-            var reply = await call(request, token).ConfigureAwait(false);
+            var reply = await call(request, token);
 
             // Heartbeats are the usual samples. A pre-vote counts only if several samples in a row are slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);

@@ -40,10 +40,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// <summary>The voters other than this node.</summary>
     public ImmutableArray<PeerMember> Others => _peers.Others;
 
-    /// <inheritdoc/>
     public int Count => Voters.Length;
 
-    /// <inheritdoc/>
     public PeerMember this[int index] => Voters[index];
 
     /// <summary>A member by its name; null when there is none.</summary>
@@ -129,10 +127,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         return gone;
     }
 
-    /// <inheritdoc/>
     public IEnumerator<PeerMember> GetEnumerator() => Voters.AsEnumerable().GetEnumerator();
 
-    /// <inheritdoc/>
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
     private PeerMember Make(Member member)

@@ -196,7 +196,6 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Records a vote for the current leader. A node that has lost its disk can't know whether it has already voted in
     /// this term, and must not vote a second time.
     /// </summary>
-    /// <param name="leader">The leader's name.</param>
     public void AssumeVotedFor(string leader)
     {
         lock (_termLock)
@@ -288,7 +287,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         var last = startIndex - 1 + entries.RemainingCount;
         var received = entries.RemainingCount > 0 ? new LogEntry[entries.RemainingCount] : [];
-        for (var count = 0; count < received.Length && await entries.MoveNextAsync().ConfigureAwait(false); count++)
+        for (var count = 0; count < received.Length && await entries.MoveNextAsync(); count++)
         {
             Invariant.Holds(entries.Current is RaftEntry, "entries arrive through this project's transport alone");
             received[count] = ((RaftEntry)(object)entries.Current).Entry;
@@ -304,7 +303,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
         // this response acknowledges everything up to its position. StoreAsync may write on this thread, which delays
         // nothing, because the leader's next request waits for this one.
-        if (!await _log.StoreAsync(received, last, _progress.Committed).ConfigureAwait(false))
+        if (!await _log.StoreAsync(received, last, _progress.Committed))
         {
             throw new OperationCanceledException(
                 "the entries were cut off by a later leader's before they were synced"
@@ -340,7 +339,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
 
         // The sync returns false if a later leader has truncated the entry meanwhile.
-        return await _log.SyncAsync(endIndex).ConfigureAwait(false) ? _progress.Commit(endIndex) : 0L;
+        return await _log.SyncAsync(endIndex) ? _progress.Commit(endIndex) : 0L;
     }
 
     ValueTask IAuditTrail.WaitForApplyAsync(CancellationToken token) => _progress.WaitForNextAsync(token);

@@ -58,7 +58,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         Logger = new RoundLogger(logger);
     }
 
-    /// <inheritdoc/>
     protected override ILogger Logger { get; }
 
     /// <summary>
@@ -107,7 +106,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Applies the log's newest configuration. Called when a leader's request may have changed it.</summary>
     public Func<Task> AdoptNewestConfiguration { get; set; } = static () => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken token = default)
     {
         if (AuditTrail is PersistentLog log)
@@ -126,8 +124,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 );
         }
 
-        await AdoptNewestConfiguration().ConfigureAwait(false);
-        await base.StartAsync(token).ConfigureAwait(false);
+        await AdoptNewestConfiguration();
+        await base.StartAsync(token);
         StartFollowing();
     }
 
@@ -139,12 +137,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <param name="mayCampaign">Whether this node may stand for election, if it has a vote.</param>
     public async Task AdoptAsync(ClusterConfiguration configuration, Func<bool> mayCampaign)
     {
-        using var permit = await _adopting.AcquireAsync().ConfigureAwait(false);
+        using var permit = await _adopting.AcquireAsync();
         var next = _peers.BuildFor(configuration);
         IReadOnlyList<PeerMember> gone;
         bool gainsVote;
-        var members = await ChangeConfigurationAsync(CancellationToken.None).ConfigureAwait(false);
-        await using (members.ConfigureAwait(false))
+        await using (var members = await ChangeConfigurationAsync(CancellationToken.None))
         {
             var current = members.Members.Values.ToHashSet();
             foreach (var peer in current.Except(next.Voters))
@@ -166,7 +163,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         if (gainsVote && mayCampaign())
         {
             // Leave the standby mode of a node without a vote. This does nothing if the library has already left it.
-            await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
+            await RevertToNormalModeAsync(CancellationToken.None);
         }
 
         OnMembersLeft?.Invoke(gone);
@@ -180,9 +177,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Restarts this node's follower state, by entering and leaving standby mode.</summary>
     public async Task RestartAsFollowerAsync()
     {
-        using var permit = await _campaigning.AcquireAsync().ConfigureAwait(false);
-        await EnableStandbyModeAsync(CancellationToken.None).ConfigureAwait(false);
-        await RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
+        using var permit = await _campaigning.AcquireAsync();
+        await EnableStandbyModeAsync(CancellationToken.None);
+        await RevertToNormalModeAsync(CancellationToken.None);
     }
 
     /// <summary>Handles a leader's entries or heartbeat.</summary>
@@ -196,7 +193,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         CancellationToken token
     )
     {
-        using (await _appends.AcquireAsync(token).ConfigureAwait(false))
+        using (await _appends.AcquireAsync(token))
         {
             // The floor is the last entry that was compacted. The entries up to it are committed, so every leader has
             // the same ones. Skip that part: with the floor at 100, a request for 98 to 105 becomes one for 101 to 105.
@@ -216,23 +213,22 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
             // The leader has no id here if it is a voter by a configuration that this node has yet to receive.
             var result = await AppendEntriesAsync(
-                    IdOf(leader) ?? default,
-                    term,
-                    new EntryProducer(entries),
-                    previousIndex,
-                    previousTerm,
-                    committed,
-                    LibraryStateVersion,
-                    token
-                )
-                .ConfigureAwait(false);
+                IdOf(leader) ?? default,
+                term,
+                new EntryProducer(entries),
+                previousIndex,
+                previousTerm,
+                committed,
+                LibraryStateVersion,
+                token
+            );
 
             // Adopt before responding: a leader that relies on this node having the entries also relies on it using
             // their configuration. A result with a later term means that the sender is deposed. Skip it then, because
             // this node may lead, and already use a configuration that it is about to append.
             if (result.Term <= term)
             {
-                await AdoptNewestConfiguration().ConfigureAwait(false);
+                await AdoptNewestConfiguration();
             }
 
             return result;
@@ -257,8 +253,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             log.SetCandidate(candidate, term, new LogPosition(lastIndex, lastTerm));
         }
 
-        return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, LibraryStateVersion, token)
-            .ConfigureAwait(false);
+        return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, LibraryStateVersion, token);
     }
 
     /// <summary>
@@ -275,11 +270,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     public async Task CampaignAsync(long term, CancellationToken token)
     {
-        using (await _campaigning.AcquireAsync(token).ConfigureAwait(false))
+        using (await _campaigning.AcquireAsync(token))
         {
             if (!IsLeading && Term == term)
             {
-                await ElectionControl.CampaignAsync(this, _timeout, token).ConfigureAwait(false);
+                await ElectionControl.CampaignAsync(this, _timeout, token);
             }
         }
     }
@@ -290,11 +285,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     public async Task TakeOverAsync(long term, CancellationToken token)
     {
-        using (await _appends.AcquireAsync(token).ConfigureAwait(false))
+        using (await _appends.AcquireAsync(token))
         {
             // The election has started when this node's term rises.
             var termChanged = ((PersistentLog)AuditTrail).NextTerm;
-            await CampaignAsync(term, token).ConfigureAwait(false);
+            await CampaignAsync(term, token);
             await termChanged
                 .WaitAsync(_campaignStartTimeout, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -309,7 +304,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         // Don't resign if this node has meanwhile been elected in that term or a later one.
         if (log.LeaderTerm < term)
         {
-            await ResignAsync(CancellationToken.None).ConfigureAwait(false);
+            await ResignAsync(CancellationToken.None);
         }
     }
 

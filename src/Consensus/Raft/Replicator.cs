@@ -33,7 +33,7 @@ internal sealed class Replicator(
     public async ValueTask ReplicateAsync(ProposedEntry entry)
     {
         var leadership = Current ?? throw new NotLeaderException();
-        var index = await raft.AuditTrail.AppendAsync(entry, CancellationToken.None).ConfigureAwait(false);
+        var index = await raft.AuditTrail.AppendAsync(entry, CancellationToken.None);
         leadership.Send();
 
         // The only voter gets no reply that would commit it.
@@ -44,7 +44,7 @@ internal sealed class Replicator(
             leadership.CompleteReads();
         }
 
-        await raft.AuditTrail.WaitForApplyAsync(index, leadership.Ended).ConfigureAwait(false);
+        await raft.AuditTrail.WaitForApplyAsync(index, leadership.Ended);
     }
 
     /// <summary>Called in each of the library's rounds for each other voter, whose heartbeat is then due.</summary>

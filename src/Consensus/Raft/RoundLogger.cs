@@ -10,14 +10,11 @@ internal sealed class RoundLogger(ILogger inner) : ILogger
     private const int InstallingSnapshot = 74018;
     private const int SlowMember = 74044;
 
-    /// <inheritdoc/>
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => inner.BeginScope(state);
 
-    /// <inheritdoc/>
     public bool IsEnabled(LogLevel logLevel) => inner.IsEnabled(logLevel);
 
-    /// <inheritdoc/>
     public void Log<TState>(
         LogLevel logLevel,
         EventId eventId,

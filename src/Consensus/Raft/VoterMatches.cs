@@ -50,7 +50,7 @@ internal sealed class VoterMatches
                     return false;
                 }
 
-                await state.MinMatch.WaitAsync(index, cancellation).ConfigureAwait(false);
+                await state.MinMatch.WaitAsync(index, cancellation);
                 // A replaced state wakes its waiters although they have not reached their index, so wait again.
                 if (!state.IsReplaced)
                 {

@@ -23,21 +23,19 @@ internal sealed class ClusterReadIndex(
         {
             try
             {
-                var leader = await knownLeader.Watch.WaitAsync(cancellation).ConfigureAwait(false);
+                var leader = await knownLeader.Watch.WaitAsync(cancellation);
                 var startedAt = time.GetTimestamp();
                 var index =
                     leader.Id == options.Self.Id
-                        ? await leaderIndex.GetAsync(cancellation).ConfigureAwait(false)
-                        : await followerIndex.GetAsync(leader, cancellation).ConfigureAwait(false);
+                        ? await leaderIndex.GetAsync(cancellation)
+                        : await followerIndex.GetAsync(leader, cancellation);
                 if (index is { } proven)
                 {
                     return new ReadIndex(proven, startedAt);
                 }
 
                 // That node no longer leads, or did not respond. Retry at the next leader, or after one heartbeat.
-                await knownLeader
-                    .Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation)
-                    .ConfigureAwait(false);
+                await knownLeader.Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation);
             }
             catch (OperationCanceledException)
             {

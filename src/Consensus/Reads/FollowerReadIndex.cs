@@ -32,7 +32,7 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     {
         try
         {
-            return await link.ConfirmAsync(cancellation).ConfigureAwait(false);
+            return await link.ConfirmAsync(cancellation);
         }
         catch (PeerUnavailableException)
         {
@@ -56,7 +56,7 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     {
         try
         {
-            return (await GetAsync(link, replaced).ConfigureAwait(false))?.Index;
+            return (await GetAsync(link, replaced))?.Index;
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)
         {

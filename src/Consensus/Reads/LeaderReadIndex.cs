@@ -28,6 +28,6 @@ internal sealed class LeaderReadIndex(RaftNode raft, Replicator replicator, Comm
 
         // Read before the round, so that every write acknowledged before the call is at or below it.
         var committed = progress.Committed;
-        return await leadership.ConfirmAsync(committed).ConfigureAwait(false) ? committed : null;
+        return await leadership.ConfirmAsync(committed) ? committed : null;
     }
 }

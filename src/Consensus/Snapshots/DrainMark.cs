@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>
 /// A small file of the data folder that says that this node is drained: a restart does not end its maintenance.
 /// </summary>
-/// <param name="disk">The disk.</param>
 /// <param name="data">The data folder.</param>
 internal sealed class DrainMark(IDisk disk, string data)
 {

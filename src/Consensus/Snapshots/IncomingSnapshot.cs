@@ -90,7 +90,6 @@ internal sealed class IncomingSnapshot : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _open?.Dispose();
 
     private void Finish(IDiskFile file, string name, long length)

@@ -33,11 +33,10 @@ internal sealed partial class LogCompactor(
     public void Start() =>
         _running = BackgroundTasks.RunAsync("log compaction", OnFailure.EndNode, _ => RunAsync(), _stopping.Token);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         _stopping.Dispose();
     }
 
@@ -47,7 +46,7 @@ internal sealed partial class LogCompactor(
         {
             while (true)
             {
-                await SharedTimer.DelayAsync(_pollInterval, time, _stopping.Token).ConfigureAwait(false);
+                await SharedTimer.DelayAsync(_pollInterval, time, _stopping.Token);
                 var applied = machine.Applied;
 
                 // The newest rows may be only in memory, so after a crash this marker is what shows that their entries
@@ -56,7 +55,7 @@ internal sealed partial class LogCompactor(
                 if (IsDue())
                 {
                     // RocksDB flushes its memory, which may take a while. Writes continue meanwhile.
-                    await Task.Run(TakeSnapshot, CancellationToken.None).ConfigureAwait(false);
+                    await Task.Run(TakeSnapshot, CancellationToken.None);
                 }
             }
         }

@@ -151,8 +151,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
                 try
                 {
-                    return await OpenStoresAsync(folders, configurations, logFolder, options, stop, mayRebuild)
-                        .ConfigureAwait(false);
+                    return await OpenStoresAsync(folders, configurations, logFolder, options, stop, mayRebuild);
                 }
                 catch (DamageException damage)
                 {
@@ -191,10 +190,9 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     /// <summary>The newest configuration in this node's log.</summary>
     public ConfigurationAt Newest => Configurations.Newest(_log);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _log.DisposeAsync().ConfigureAwait(false);
+        await _log.DisposeAsync();
         _votes.Dispose();
         try
         {
@@ -297,10 +295,10 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             finally
             {
                 // Even if the log has failed, so that the handler below can close the rows.
-                rows = await opening.ConfigureAwait(false);
+                rows = await opening;
             }
 
-            await ReconcileAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
+            await ReconcileAsync(folders, rows, log, stop, mayRebuild);
             var data = Path.GetDirectoryName(logFolder)!;
             var commitMarker = new CommitMarker(LocalDisk.Instance, data);
             return new NodeStorage(folders, configurations, rows, votes, log)
@@ -324,7 +322,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
             if (log is not null)
             {
-                await log.DisposeAsync().ConfigureAwait(false);
+                await log.DisposeAsync();
             }
 
             throw;
@@ -401,13 +399,13 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         // The log was lost and the rows were not, so the new log continues after the rows.
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
         {
-            await log.ResetAsync(rows.Applied.Index, rows.Applied.Term).ConfigureAwait(false);
+            await log.ResetAsync(rows.Applied.Index, rows.Applied.Term);
         }
 
         // A snapshot was installed, and a crash came before the log was reset to continue after it.
         if (folders.Pointer.IsLogBehind(log))
         {
-            await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term).ConfigureAwait(false);
+            await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term);
         }
 
         if (FindMismatch(rows.Applied, log) is not { } mismatch)

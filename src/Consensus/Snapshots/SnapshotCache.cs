@@ -57,14 +57,14 @@ internal sealed class SnapshotCache(
     public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
     {
         // One copy is made at a time, so a caller that has waited here can usually reuse the new one.
-        using var permit = await _making.AcquireAsync(token).ConfigureAwait(false);
+        using var permit = await _making.AcquireAsync(token);
         if (Reuse(atLeast, resumable) is { } made)
         {
             return made;
         }
 
         // RocksDB flushes its memory first, so this must not run on a thread that others wait for.
-        var copy = await Task.Run(Make, CancellationToken.None).ConfigureAwait(false);
+        var copy = await Task.Run(Make, CancellationToken.None);
         lock (_gate)
         {
             _copies.Add(copy);
@@ -89,7 +89,7 @@ internal sealed class SnapshotCache(
     public async ValueTask DisposeAsync()
     {
         // The lock is never released, which is what prevents new copies.
-        await _making.AcquireAsync().ConfigureAwait(false);
+        await _making.AcquireAsync();
         lock (_gate)
         {
             _disposed = true;

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <param name="install">Replaces the rows with the received snapshot. Returns why it can't, or null.</param>
 /// <param name="stop">Ends the process when the disk fails.</param>
 /// <param name="measures">The metrics.</param>
-/// <param name="logger">Where it logs.</param>
 internal sealed partial class SnapshotReceiver(
     StoreFolders folders,
     Func<long> currentTerm,
@@ -36,7 +35,7 @@ internal sealed partial class SnapshotReceiver(
     /// <exception cref="InvalidDataException">The frame is invalid, or was corrupted in transit.</exception>
     public async ValueTask<byte[]> RespondAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token)
     {
-        using var permit = await _mutex.AcquireAsync(token).ConfigureAwait(false);
+        using var permit = await _mutex.AcquireAsync(token);
         try
         {
             return Frame.SnapshotReply(
@@ -44,7 +43,7 @@ internal sealed partial class SnapshotReceiver(
                 {
                     FrameKind.SnapshotBegin => Begin(body.Span),
                     FrameKind.SnapshotChunk => ReceiveChunk(Frame.ReadChunk(body)),
-                    FrameKind.SnapshotInstall => await InstallAsync(body).ConfigureAwait(false),
+                    FrameKind.SnapshotInstall => await InstallAsync(body),
                     _ => throw new InvalidDataException($"a {kind} frame on the connection for snapshots"),
                 }
             );
@@ -62,7 +61,7 @@ internal sealed partial class SnapshotReceiver(
     }
 
     /// <summary>Waits until nothing is being received or installed, and keeps the lock for good.</summary>
-    public async ValueTask DisposeAsync() => await _mutex.AcquireAsync().ConfigureAwait(false);
+    public async ValueTask DisposeAsync() => await _mutex.AcquireAsync();
 
     private SnapshotReply Begin(ReadOnlySpan<byte> body)
     {
@@ -154,7 +153,7 @@ internal sealed partial class SnapshotReceiver(
             return RequestNext(incoming);
         }
 
-        var error = await install(incoming).ConfigureAwait(false);
+        var error = await install(incoming);
         Progress = null;
         if (error is null)
         {

@@ -13,15 +13,12 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <param name="to">The follower.</param>
 /// <param name="link">The connection to it.</param>
-/// <param name="log">This node's log.</param>
 /// <param name="cache">Makes the copies, and shares them between transfers.</param>
 /// <param name="rate">Limits the bytes that are sent per second.</param>
 /// <param name="currentTerm">Returns this node's term. A transfer ends when that changes.</param>
 /// <param name="fail">Ends the node because its own rows can't be read.</param>
 /// <param name="stop">Ends the process, with an exit code and a reason.</param>
 /// <param name="measures">The metrics.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">Where it logs.</param>
 internal sealed partial class SnapshotSender(
     Member to,
     IPeerLink link,
@@ -86,7 +83,6 @@ internal sealed partial class SnapshotSender(
         );
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _disposing.Cancel();
 
     private bool IsPausedAfterFailure() => _retryPause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _retryPause;
@@ -98,11 +94,11 @@ internal sealed partial class SnapshotSender(
         try
         {
             // The copy must reach the entry before the log's first one, so that the log can continue from it.
-            var copy = await cache.AcquireAsync(log.FirstIndex - 1, _resumable, _disposing.Token).ConfigureAwait(false);
+            var copy = await cache.AcquireAsync(log.FirstIndex - 1, _resumable, _disposing.Token);
             _resumable = copy;
             try
             {
-                await SendAsync(copy, term, _disposing.Token).ConfigureAwait(false);
+                await SendAsync(copy, term, _disposing.Token);
                 _resumable = null;
                 _retryPause = TimeSpan.Zero;
             }
@@ -142,7 +138,7 @@ internal sealed partial class SnapshotSender(
         }
         catch (StorageException failed)
         {
-            await fail(failed).ConfigureAwait(false);
+            await fail(failed);
         }
         catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
         {
@@ -169,17 +165,16 @@ internal sealed partial class SnapshotSender(
         var manifest = copy.Manifest;
         var startedAt = time.GetTimestamp();
         var total = manifest.Bytes;
-        var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token)
-            .ConfigureAwait(false);
+        var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token);
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, BytesReceived(manifest, reply));
         while (reply.Response == SnapshotResponse.Continue)
         {
-            reply = await SendChunksAsync(copy, reply, term, token).ConfigureAwait(false);
+            reply = await SendChunksAsync(copy, reply, term, token);
         }
 
         if (reply.Response == SnapshotResponse.Complete)
         {
-            reply = await InstallAsync(copy, term, token).ConfigureAwait(false);
+            reply = await InstallAsync(copy, term, token);
         }
 
         if (reply.Response != SnapshotResponse.Installed)
@@ -197,15 +192,14 @@ internal sealed partial class SnapshotSender(
     {
         try
         {
-            return await CallAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token)
-                .ConfigureAwait(false);
+            return await CallAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token);
         }
         catch (SnapshotRejectedException) when (currentTerm() == term)
         {
             // The term is unchanged, so the follower has rejected it, and may have found the copy corrupt. The copy
             // shares its files with this node's rows, so check them: if they are damaged, this throws a
             // StorageException, which ends the node.
-            await Task.Run(() => RowStore.Verify(copy.Folder), token).ConfigureAwait(false);
+            await Task.Run(() => RowStore.Verify(copy.Folder), token);
             throw;
         }
     }
@@ -251,15 +245,15 @@ internal sealed partial class SnapshotSender(
                 do
                 {
                     var length = (int)Math.Min(ChunkBytes, fileLength - offset);
-                    await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
+                    await rate.TakeAsync(Math.Max(1, length), token);
                     var frame = ReadChunkFrame(file, manifest.Id, fileNumber, offset, length, term);
                     inFlight.Enqueue((CallAsync(frame, term, _chunkLimit, token), length));
                     offset += length;
-                    await TakeRepliesAsync(leave: WindowChunks - 1).ConfigureAwait(false);
+                    await TakeRepliesAsync(leave: WindowChunks - 1);
                 } while (offset < fileLength);
             }
 
-            await TakeRepliesAsync(leave: 0).ConfigureAwait(false);
+            await TakeRepliesAsync(leave: 0);
             return requested;
         }
         finally
@@ -275,7 +269,7 @@ internal sealed partial class SnapshotSender(
         {
             while (inFlight.TryPeek(out var oldest) && (oldest.Reply.IsCompleted || inFlight.Count > leave))
             {
-                requested = await inFlight.Dequeue().Reply.ConfigureAwait(false);
+                requested = await inFlight.Dequeue().Reply;
                 measures.SnapshotBytesSent.Add(oldest.Length);
                 Progress = new SnapshotProgress(
                     manifest.Position.Index,
@@ -319,7 +313,7 @@ internal sealed partial class SnapshotSender(
             throw new SnapshotRejectedException("this node leads no more");
         }
 
-        var reply = await link.SendSnapshotAsync(frame, limit, token).ConfigureAwait(false);
+        var reply = await link.SendSnapshotAsync(frame, limit, token);
         return reply.Response != SnapshotResponse.Refused
             ? reply
             : throw new SnapshotRejectedException($"{to.Id} rejects it: {reply.Reason}")

@@ -329,7 +329,7 @@ internal sealed class StoreFolders
             _foldersWithReaders.Add(name);
         }
 
-        await released.ConfigureAwait(false);
+        await released;
         lock (_foldersWithReaders)
         {
             _foldersWithReaders.Remove(name);

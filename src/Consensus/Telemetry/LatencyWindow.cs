@@ -44,7 +44,6 @@ public sealed class LatencyWindow
 
 /// <summary>Statistics of an operation's recent durations.</summary>
 /// <param name="Count">How often it was done, since the node's start.</param>
-/// <param name="Median">The median.</param>
 /// <param name="High">The 99th percentile.</param>
 /// <param name="MaxDuration">The maximum.</param>
 public sealed record Latency(long Count, TimeSpan Median, TimeSpan High, TimeSpan MaxDuration);

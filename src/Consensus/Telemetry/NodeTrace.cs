@@ -25,7 +25,6 @@ internal static class NodeTrace
     /// <summary>
     /// Starts a request's span, in the trace that its headers name or in a new one. The caller stops it.
     /// </summary>
-    /// <param name="headers">The request's headers.</param>
     /// <param name="isLogged">Whether a log is kept, whose lines name the trace.</param>
     /// <returns>Null when the request names no trace, and there is neither a listener nor a log.</returns>
     public static Activity? BeginRequest(IHeaderDictionary headers, bool isLogged)
@@ -72,7 +71,6 @@ internal static class NodeTrace
     /// When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.
     /// </param>
     /// <param name="ended">When it ended, likewise.</param>
-    /// <param name="time">The clock.</param>
     public static void RecordFinished(string name, Activity parent, long started, long ended, TimeProvider time)
     {
         // Spans need times of day, so each monotonic timestamp is converted by its distance from now.
@@ -91,7 +89,6 @@ internal static class NodeTrace
     /// Adds the trace context to a request to another node. Its parent is the current span or, when this node exports
     /// no spans, the parent of the received request.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="received">The headers of the request that it is sent for; null for none.</param>
     public static void Propagate(HttpRequestMessage request, IHeaderDictionary? received)
     {

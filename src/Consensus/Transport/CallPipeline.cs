@@ -53,7 +53,6 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
     /// <param name="expected">The kind of the response. A frame of another kind carries an error message.</param>
     /// <param name="read">Reads the response's body, and must not keep it.</param>
     /// <param name="silence">How long no byte may arrive, once the earlier calls have ended.</param>
-    /// <param name="token">Cancels the call.</param>
     /// <exception cref="OperationCanceledException">The other node was silent, or the call was cancelled.</exception>
     /// <exception cref="UnexpectedFrameException">The response is of another kind.</exception>
     public async ValueTask<TReply> CallAsync<TReply>(
@@ -75,7 +74,7 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
 
         try
         {
-            await earlier.WaitAsync(token).ConfigureAwait(false);
+            await earlier.WaitAsync(token);
             if (_isClosed)
             {
                 throw new IOException("the connection was closed");
@@ -83,14 +82,14 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
 
             // Read while the request is still being sent, because the other node reports its progress meanwhile.
             using var expiry = new TimeLimit(silence, time, token);
-            var (kind, body) = await ReceiveAsync(expiry, silence).ConfigureAwait(false);
-            await sending.WaitAsync(expiry.Token).ConfigureAwait(false);
+            var (kind, body) = await ReceiveAsync(expiry, silence);
+            await sending.WaitAsync(expiry.Token);
             return kind == expected ? read(body) : throw new UnexpectedFrameException(kind, body.ToArray());
         }
         catch
         {
             Dispose();
-            await sending.ConfigureAwait(false);
+            await sending;
             throw;
         }
         finally
@@ -99,7 +98,6 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _isClosed = true;
@@ -108,11 +106,11 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
 
     private async Task SendAfterAsync(Task earlier, ReadOnlyMemory<byte> frame)
     {
-        await earlier.ConfigureAwait(false);
+        await earlier;
         try
         {
             // Closing the socket ends a send that waits for buffer space.
-            await socket.SendAsync(frame, CancellationToken.None).ConfigureAwait(false);
+            await socket.SendAsync(frame, CancellationToken.None);
             PeerTraffic.Sent.Add(frame.Length);
         }
         catch (Exception lost) when (lost is SocketException or IOException or InvalidOperationException)
@@ -144,7 +142,7 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
                 expiry.CancelAfter(silence);
             }
 
-            var count = await socket.ReceiveAsync(_buffer.AsMemory(_end), expiry.Token).ConfigureAwait(false);
+            var count = await socket.ReceiveAsync(_buffer.AsMemory(_end), expiry.Token);
             _end += count > 0 ? count : throw new IOException("the connection was closed");
             PeerTraffic.Received.Add(count);
         }

@@ -15,7 +15,6 @@ internal static class ClockSurvey
     /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of all members. A starting
     /// node checks this when its history is ahead of its clock, to learn which of the two is wrong.
     /// </summary>
-    /// <param name="options">The settings.</param>
     /// <param name="configuration">The members, and the index of their configuration entry.</param>
     /// <param name="time">This machine's clock.</param>
     /// <param name="token">Ends it.</param>
@@ -43,7 +42,7 @@ internal static class ClockSurvey
             Configuration: () => configuration.Index,
             Removed: static (_, _) => { }
         );
-        await Task.WhenAll(others.Select(SampleAsync)).ConfigureAwait(false);
+        await Task.WhenAll(others.Select(SampleAsync));
 
         // This node counts toward the majority, so it needs 1 other in a cluster of 3, and 2 in one of 4 or 5. A single
         // node has no other clock to confirm its own.
@@ -66,7 +65,7 @@ internal static class ClockSurvey
                 stepLimit: _timeLimit,
                 NullLogger.Instance
             );
-            await connection.PrepareAsync(token).ConfigureAwait(false);
+            await connection.PrepareAsync(token);
         }
     }
 }

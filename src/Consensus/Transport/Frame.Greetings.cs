@@ -12,7 +12,6 @@ internal static partial class Frame
 
     /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>
     /// <param name="Protocols">The protocols that the caller speaks.</param>
-    /// <param name="ClusterId">The caller's cluster.</param>
     /// <param name="Channel">What the connection is for.</param>
     /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
     /// <param name="From">The caller's id.</param>

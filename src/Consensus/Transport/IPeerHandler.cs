@@ -7,8 +7,6 @@ internal interface IPeerHandler
 {
     /// <summary>Handles a leader's entries or heartbeat.</summary>
     /// <param name="leader">Who sent them.</param>
-    /// <param name="request">The request.</param>
-    /// <param name="entries">Its entries.</param>
     /// <param name="leaderSupportsRecovery">
     /// Whether the leader's protocol is new enough to respect <see cref="AppendReply.Recovery"/>, in which a follower
     /// reports that it is still recovering from a lost disk.

@@ -34,7 +34,6 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// </summary>
     TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
 
-    /// <inheritdoc/>
     TimeSpan IReplicaLink.PacingOf(PeerChannel channel) => SupportsStreaming ? RoundTripOf(channel) : TimeSpan.Zero;
 
     /// <summary>Sends a heartbeat that does not queue behind the entries in flight.</summary>
@@ -64,13 +63,11 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
     /// <param name="frame">The whole frame.</param>
     /// <param name="limit">How long the other node may be silent.</param>
-    /// <param name="token">Cancels the call.</param>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token);
 
     /// <summary>A leader asks the other node to stand for election at once, and to be elected in its place.</summary>
     /// <param name="term">The term it leads in.</param>
-    /// <param name="token">Cancels the call.</param>
     /// <returns>The other node's reason to decline; null when it campaigns.</returns>
     /// <exception cref="PeerUnavailableException">There was no response. The other node may be campaigning.</exception>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
@@ -115,7 +112,6 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
 }
 
 /// <summary>Entries from a leader.</summary>
-/// <param name="Term">The leader's term.</param>
 /// <param name="PreviousIndex">The index before the first entry.</param>
 /// <param name="PreviousTerm">The term of the entry there.</param>
 /// <param name="Committed">The leader's commit index.</param>
@@ -150,8 +146,6 @@ internal readonly record struct StateAt(long Index, Hash128 Hash);
 internal readonly record struct ReadIndexReply(long Index, long LastIndex);
 
 /// <summary>A piece of a snapshot's file.</summary>
-/// <param name="Term">The sender's term.</param>
-/// <param name="Id">The snapshot's id.</param>
 /// <param name="File">The file's number.</param>
 /// <param name="Offset">Where in it.</param>
 /// <param name="Bytes">The piece.</param>
@@ -174,7 +168,6 @@ internal enum SnapshotResponse : byte
 }
 
 /// <summary>A receiver's response.</summary>
-/// <param name="Term">Its term.</param>
 /// <param name="Response">Its status.</param>
 /// <param name="File">The number of the file it wants next; in a rejection 0 or <see cref="NoSpace"/>.</param>
 /// <param name="Offset">Where in it.</param>
@@ -198,7 +191,6 @@ internal readonly record struct SnapshotReply(
 }
 
 /// <summary>A follower's response to entries.</summary>
-/// <param name="Term">Its term.</param>
 /// <param name="LastIndex">The last index of its log, a hint for a leader whose entries don't fit.</param>
 /// <param name="Response">DotNext's <c>HeartbeatResult</c>: whether it has stored or rejected the entries.</param>
 /// <param name="Free">The free bytes of its disk; -1 when it does not say.</param>
@@ -254,6 +246,5 @@ internal enum VoteKind : byte
 }
 
 /// <summary>A voter's response.</summary>
-/// <param name="Term">Its term.</param>
 /// <param name="Response">0 no, 1 yes; 2 is the no of an older version's leader.</param>
 internal readonly record struct VoteReply(long Term, byte Response);

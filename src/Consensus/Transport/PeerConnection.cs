@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="stepLimit">How long each round trip of an attempt to connect may take.</param>
-/// <param name="logger">Where it logs.</param>
 /// <remarks>
 /// A node's lineage is the times of its history's first and last write. It tells apart two histories with the same
 /// cluster id, as after a majority has restarted with empty folders.
@@ -90,7 +89,7 @@ internal sealed partial class PeerConnection(
             while (pipeline is null)
             {
                 using var expiry = new TimeLimit(limit, clocks.Local, token);
-                await EnsureConnectingAsync().WaitAsync(expiry.Token).ConfigureAwait(false);
+                await EnsureConnectingAsync().WaitAsync(expiry.Token);
                 pipeline = Volatile.Read(ref _pipeline);
             }
 
@@ -102,7 +101,7 @@ internal sealed partial class PeerConnection(
 
             sent = true;
             var startedAt = Stopwatch.GetTimestamp();
-            var reply = await pipeline.CallAsync(frame, expected, read, limit, token).ConfigureAwait(false);
+            var reply = await pipeline.CallAsync(frame, expected, read, limit, token);
             _roundTrip.Add(startedAt, Stopwatch.GetTimestamp());
             return reply;
         }
@@ -181,12 +180,12 @@ internal sealed partial class PeerConnection(
         var left = _failedAt == 0 ? TimeSpan.Zero : reconnectDelay - Stopwatch.GetElapsedTime(_failedAt);
         if (left > TimeSpan.Zero)
         {
-            await Task.Delay(left, _closing.Token).ConfigureAwait(false);
+            await Task.Delay(left, _closing.Token);
         }
 
         try
         {
-            Interlocked.Exchange(ref _pipeline, await ConnectAsync().ConfigureAwait(false));
+            Interlocked.Exchange(ref _pipeline, await ConnectAsync());
             _failedAt = 0;
         }
         catch
@@ -214,26 +213,24 @@ internal sealed partial class PeerConnection(
         PeerSocket? connecting = null;
         try
         {
-            connecting = await PeerSocket.ConnectAsync(host, token).ConfigureAwait(false);
+            connecting = await PeerSocket.ConnectAsync(host, token);
             // The hello gets the time of two round trips. TLS, where it is used, adds its own limit.
             expiry.CancelAfter(stepLimit * 2);
             if (protection?.Covers(to) == true)
             {
                 expiry.CancelAfter((stepLimit * 2) + _handshakeLimit);
-                await connecting.ProtectAsync(to, protection, token).ConfigureAwait(false);
+                await connecting.ProtectAsync(to, protection, token);
             }
 
             var pipeline = new CallPipeline(connecting, clocks.Local);
             var sentAt = clocks.Timestamp;
-            pipeline.Welcome = await pipeline
-                .CallAsync(
-                    Frame.Hello(CreateHello()),
-                    FrameKind.Welcome,
-                    static body => Frame.ReadWelcome(body.Span),
-                    Timeout.InfiniteTimeSpan,
-                    token
-                )
-                .ConfigureAwait(false);
+            pipeline.Welcome = await pipeline.CallAsync(
+                Frame.Hello(CreateHello()),
+                FrameKind.Welcome,
+                static body => Frame.ReadWelcome(body.Span),
+                Timeout.InfiniteTimeSpan,
+                token
+            );
             AcceptWelcome(connecting, pipeline.Welcome, sentAt);
             return pipeline;
         }

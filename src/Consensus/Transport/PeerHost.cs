@@ -8,9 +8,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// may have changed. If the lookup fails or is slow, the last result is used, so nodes that know each other need no
 /// name server.
 /// </summary>
-/// <param name="address">The node's address.</param>
 /// <param name="resolve">Finds the addresses of a name.</param>
-/// <param name="time">The clock.</param>
 /// <remarks>
 /// There are two levels of fallback. Within one address, the IP addresses of its name are tried in turn. And a node may
 /// have an <see cref="Alternative"/> address, which is tried in turn with the configured one until that has worked.
@@ -80,7 +78,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     {
         if (Alternative is not { } alternative || _isConfiguredAddressConfirmed)
         {
-            return await ConnectToOwnAddressAsync(token).ConfigureAwait(false);
+            return await ConnectToOwnAddressAsync(token);
         }
 
         var prefersAlternative = _prefersAlternative;
@@ -88,20 +86,20 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         var second = prefersAlternative ? this : alternative;
         try
         {
-            return await first.ConnectToOwnAddressAsync(token).ConfigureAwait(false);
+            return await first.ConnectToOwnAddressAsync(token);
         }
         catch (SocketException)
         {
             // Start with the second address next time.
             _prefersAlternative = second == alternative;
-            return await second.ConnectToOwnAddressAsync(token).ConfigureAwait(false);
+            return await second.ConnectToOwnAddressAsync(token);
         }
     }
 
     /// <summary>Connects to this address, trying each IP address of a DNS name in turn.</summary>
     private async ValueTask<Socket> ConnectToOwnAddressAsync(CancellationToken token)
     {
-        var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token).ConfigureAwait(false);
+        var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token);
         SocketException? failed = null;
         var first = Volatile.Read(ref _firstToTry);
         for (var tried = 0; tried < addresses.Length; tried++)
@@ -111,7 +109,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             var connecting = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
             try
             {
-                await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token).ConfigureAwait(false);
+                await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token);
                 Volatile.Write(ref _firstToTry, position);
                 _lastConnected = connecting.RemoteEndPoint;
                 return connecting;
@@ -158,14 +156,13 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
 
         if (_lastAddresses is not { } lastAddresses)
         {
-            var first = await lookup.WaitAsync(token).ConfigureAwait(false);
+            var first = await lookup.WaitAsync(token);
             return first.Addresses ?? throw first.Error!;
         }
 
         try
         {
-            return (await lookup.WaitAsync(LookupTimeout, time, token).ConfigureAwait(false)).Addresses
-                ?? lastAddresses;
+            return (await lookup.WaitAsync(LookupTimeout, time, token)).Addresses ?? lastAddresses;
         }
         catch (TimeoutException)
         {
@@ -178,7 +175,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         try
         {
             // The system call may block its thread for seconds.
-            var found = await Task.Run(() => resolve(address.Host)).ConfigureAwait(false);
+            var found = await Task.Run(() => resolve(address.Host));
             if (found.Length == 0)
             {
                 return new(null, new SocketException((int)SocketError.HostNotFound));

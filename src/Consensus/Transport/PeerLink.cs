@@ -117,9 +117,13 @@ internal sealed class PeerLink : IPeerLink
         {
             Frame.WriteAppend(frame.AsSpan(0, length), request);
             var requestedAt = _clocks.Timestamp;
-            var reply = await connection
-                .CallAsync(frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _callTimeout, token)
-                .ConfigureAwait(false);
+            var reply = await connection.CallAsync(
+                frame.AsMemory(0, length),
+                FrameKind.AppendReply,
+                Frame.ReadAppendReply,
+                _callTimeout,
+                token
+            );
             _clocks.Observe(_to, reply.Clock, requestedAt);
             return reply;
         }
@@ -137,10 +141,7 @@ internal sealed class PeerLink : IPeerLink
         foreach (var connection in connections)
         {
             // Skip the proposals if the node does not accept them, and stop as soon as it is unreachable.
-            if (
-                (connection != _proposals || AcceptsProposals)
-                && !await connection.PrepareAsync(token).ConfigureAwait(false)
-            )
+            if ((connection != _proposals || AcceptsProposals) && !await connection.PrepareAsync(token))
             {
                 return;
             }
@@ -149,7 +150,7 @@ internal sealed class PeerLink : IPeerLink
         // On a short link, the first heartbeat that must pass entries can open its connection in no time.
         if (SupportsStreaming && Pacing.IsLong(_entries.RoundTrip))
         {
-            await _heartbeats.PrepareAsync(token).ConfigureAwait(false);
+            await _heartbeats.PrepareAsync(token);
         }
     }
 
@@ -162,9 +163,13 @@ internal sealed class PeerLink : IPeerLink
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var requestedAt = _clocks.Timestamp;
-        var (readIndex, clock, time) = await _queries
-            .CallAsync(Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _callTimeout, token)
-            .ConfigureAwait(false);
+        var (readIndex, clock, time) = await _queries.CallAsync(
+            Frame.Numbers(FrameKind.Confirm),
+            FrameKind.ConfirmReply,
+            ReadConfirmReply,
+            _callTimeout,
+            token
+        );
         _clocks.Observe(_to, clock, requestedAt, time);
         return readIndex;
     }
@@ -200,16 +205,14 @@ internal sealed class PeerLink : IPeerLink
         try
         {
             ForwardingFrames.WritePropose(frame.AsSpan(0, length), batches);
-            return await _proposals
-                .CallAsync(
-                    frame.AsMemory(0, length),
-                    FrameKind.ProposeReply,
-                    reply => ForwardingFrames.ReadProposeReply(reply, batches),
-                    // The leader times out first, and reports the outcome.
-                    batches.Max(batch => batch.Wait) + _callTimeout,
-                    token
-                )
-                .ConfigureAwait(false);
+            return await _proposals.CallAsync(
+                frame.AsMemory(0, length),
+                FrameKind.ProposeReply,
+                reply => ForwardingFrames.ReadProposeReply(reply, batches),
+                // The leader times out first, and reports the outcome.
+                batches.Max(batch => batch.Wait) + _callTimeout,
+                token
+            );
         }
         finally
         {

@@ -25,7 +25,7 @@ internal sealed class PeerSocket : IDisposable
     /// <param name="token">Ends the attempt.</param>
     /// <exception cref="SocketException">No process listens there, or the host is unreachable.</exception>
     public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
-        new(await host.ConnectAsync(token).ConfigureAwait(false));
+        new(await host.ConnectAsync(token));
 
     /// <summary>
     /// Runs the TLS handshake, in which the other end must prove that it is the member <paramref name="to"/>. All later
@@ -33,7 +33,7 @@ internal sealed class PeerSocket : IDisposable
     /// </summary>
     /// <exception cref="IOException">The other end is not that node.</exception>
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
-        _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token).ConfigureAwait(false);
+        _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token);
 
     /// <summary>Sends the complete frame.</summary>
     public ValueTask SendAsync(ReadOnlyMemory<byte> frame, CancellationToken token) =>
@@ -43,7 +43,6 @@ internal sealed class PeerSocket : IDisposable
     public ValueTask<int> ReceiveAsync(Memory<byte> into, CancellationToken token) =>
         _protected is null ? _socket.ReceiveAsync(into, token) : _protected.ReadAsync(into, token);
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         // Close the socket first. Otherwise a closing message that waits for buffer space would block the caller.
@@ -55,7 +54,7 @@ internal sealed class PeerSocket : IDisposable
     {
         while (!frame.IsEmpty)
         {
-            frame = frame[await _socket.SendAsync(frame, token).ConfigureAwait(false)..];
+            frame = frame[await _socket.SendAsync(frame, token)..];
         }
     }
 }

@@ -53,7 +53,7 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
 
         for (var reportedAt = 0L; ; )
         {
-            var read = await TakeRead().ConfigureAwait(false);
+            var read = await TakeRead();
             var isEmpty = read.Buffer.IsEmpty;
             if (Consume(read.Buffer) is { } frame)
             {
@@ -73,7 +73,7 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
             else if (Stopwatch.GetElapsedTime(reportedAt) >= ReportInterval)
             {
                 reportedAt = Stopwatch.GetTimestamp();
-                await RespondAsync(ValueTask.FromResult(_receiving)).ConfigureAwait(false);
+                await RespondAsync(ValueTask.FromResult(_receiving));
             }
         }
     }
@@ -124,17 +124,17 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
             await ((Task)read.AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        await _written.ConfigureAwait(false);
+        await _written;
     }
 
     private async Task WriteAfterAsync(Task earlier, ValueTask<byte[]> response)
     {
         try
         {
-            var frame = await response.ConfigureAwait(false);
-            await earlier.ConfigureAwait(false);
+            var frame = await response;
+            await earlier;
             PeerTraffic.Sent.Add(frame.Length);
-            await connection.Transport.Output.WriteAsync(frame).ConfigureAwait(false);
+            await connection.Transport.Output.WriteAsync(frame);
             Interlocked.Decrement(ref _outstanding);
         }
         catch

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// The rules have no clock, tasks or sockets. The caller passes the time since the node's start and a view of the node,
 /// and carries out the returned steps, so a seed can replay any election. Not thread-safe.
 /// </summary>
-/// <param name="self">The node's name.</param>
 /// <param name="mode">Whether it stands automatically, or only when an operator requests it.</param>
 /// <param name="timeout">The election timeout.</param>
 /// <param name="random">Returns random numbers from 0 up to 1.</param>

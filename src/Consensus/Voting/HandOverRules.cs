@@ -33,7 +33,6 @@ internal sealed class HandOverRules(TimeSpan firstWait)
     private long _term;
 
     /// <summary>Called periodically on the leader. The caller hands over to the voter that it returns.</summary>
-    /// <param name="term">The leader's term.</param>
     /// <param name="leader">The leader itself, whose <c>Match</c> is the end of its log.</param>
     /// <param name="others">The other voters.</param>
     /// <param name="now">The time since the node's start.</param>

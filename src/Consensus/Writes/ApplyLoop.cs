@@ -125,7 +125,7 @@ internal sealed class ApplyLoop(
 
     /// <summary>Completes when nothing is being applied; call it when nothing more is committed.</summary>
     public async Task DrainAsync(CancellationToken cancellation) =>
-        await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
+        await progress.Applied.WaitAsync(progress.Committed, cancellation);
 
     /// <summary>Waits until nothing is being applied, and blocks applying until the result is disposed.</summary>
     public ValueTask<AsyncLock.Holder> PauseAsync() => _applyLock.AcquireAsync();
@@ -139,7 +139,7 @@ internal sealed class ApplyLoop(
             _lowPriorityThread?.Dispose();
         }
 
-        using (await _applyLock.AcquireAsync().ConfigureAwait(false))
+        using (await _applyLock.AcquireAsync())
         {
             // Any run that was in progress has ended.
         }

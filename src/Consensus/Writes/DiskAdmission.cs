@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// rejected only if it does not fit alone.
 /// </summary>
 /// <param name="self">This node, which leads.</param>
-/// <param name="store">The rows.</param>
 /// <param name="diskSpace">The free space on this node's disk. The argument says whether to measure it again.</param>
 /// <param name="majority">
 /// The voter whose disk limits a commit: of the majority with the most free space, the one with the least. Null when

@@ -23,9 +23,13 @@ internal static class ProposalSpan
 
         // The callback captures the queued proposal, whose batch later has the times of its entry.
         PendingProposal? pending = null;
-        var response = await proposer
-            .ProposeAsync(transaction, durability, queued => pending = queued, cancellation, deferred)
-            .ConfigureAwait(false);
+        var response = await proposer.ProposeAsync(
+            transaction,
+            durability,
+            queued => pending = queued,
+            cancellation,
+            deferred
+        );
 
         // The request is not sampled, so nothing is recorded.
         if (span is not { IsAllDataRequested: true })

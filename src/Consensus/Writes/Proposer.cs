@@ -16,13 +16,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// </summary>
 /// <param name="raft">The library's node.</param>
 /// <param name="replicator">Appends and replicates the entries.</param>
-/// <param name="log">The log.</param>
 /// <param name="leaderTerm">The term this node leads in.</param>
 /// <param name="isApplied">Whether all that is committed is applied here.</param>
 /// <param name="versions">Raises the cluster's state version when an entry's format needs that.</param>
 /// <param name="matches">How far each voter has the log on its disk.</param>
 /// <param name="options">The limits of the queue and of the entries in flight.</param>
-/// <param name="time">The clock.</param>
 /// <remarks>
 /// A proposal waits in a queue (Proposer.Queue.cs), and leaves it in a batch, which becomes one entry. A batch holds
 /// one of the few in-flight slots until its entry is applied or its replication ends.
@@ -97,10 +95,8 @@ internal sealed partial class Proposer(
             : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
-    /// <param name="transaction">The transaction.</param>
     /// <param name="durability">When the response may be given.</param>
     /// <param name="onQueued">Called with the proposal before it is queued; may be null.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <param name="deferred">
     /// Whether to only queue it. A caller with several transactions then calls <see cref="ProposeWaiting"/> once, so
     /// that they share an entry.
@@ -130,7 +126,7 @@ internal sealed partial class Proposer(
             // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued, and miss it. So
             // it is then not deferred.
             deferred &= allowing.IsCompleted;
-            if (await allowing.ConfigureAwait(false) is { } rejection)
+            if (await allowing is { } rejection)
             {
                 return CountOutcome(rejection);
             }
@@ -169,14 +165,15 @@ internal sealed partial class Proposer(
         Proposal response;
         if (pending.Task.IsCompleted)
         {
-            response = await pending.Task.ConfigureAwait(false);
+            response = await pending.Task;
         }
         else
         {
-            await using var registration = cancellation
-                .UnsafeRegister(static state => ((Waiter)state!).Cancel(), new Waiter(this, pending))
-                .ConfigureAwait(false);
-            response = await pending.Task.ConfigureAwait(false);
+            await using var registration = cancellation.UnsafeRegister(
+                static state => ((Waiter)state!).Cancel(),
+                new Waiter(this, pending)
+            );
+            response = await pending.Task;
         }
 
         CountOutcome(response);
@@ -184,7 +181,7 @@ internal sealed partial class Proposer(
         return durability == Durability.All && response is Proposal.Done done
             ? done with
             {
-                OnEveryVoter = await matches.WaitAsync(done.Term, done.Index, cancellation).ConfigureAwait(false),
+                OnEveryVoter = await matches.WaitAsync(done.Term, done.Index, cancellation),
             }
             : response;
     }
@@ -224,7 +221,6 @@ internal sealed partial class Proposer(
     public void Resume() => _paused = false;
 
     /// <summary>Completes the batch of an applied entry, if this node proposed it.</summary>
-    /// <param name="entry">The entry.</param>
     /// <param name="outcomes">What each of its transactions did.</param>
     /// <param name="started">When its application began.</param>
     public void OnEntryApplied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long started)
@@ -366,7 +362,7 @@ internal sealed partial class Proposer(
                 AcknowledgeLeaderDurability(batch, entry);
             }
 
-            await replication.ConfigureAwait(false);
+            await replication;
             options.Measures.CommitTook?.Invoke(time.GetElapsedTime(started));
         }
         catch (Exception lost)
@@ -403,7 +399,7 @@ internal sealed partial class Proposer(
     private async Task AcceptOnSyncAsync(Batch batch, long index, long term)
     {
         // False means that the entry was truncated before it reached the disk.
-        if (!await log.SyncAsync(index).ConfigureAwait(false))
+        if (!await log.SyncAsync(index))
         {
             return;
         }

@@ -81,7 +81,7 @@ internal sealed class StateVersionGate(
     {
         try
         {
-            using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
+            using var permit = await _raising.AcquireAsync(cancellation);
             if (_mayBeNew)
             {
                 // Only a leader that has committed an entry of its own knows all that was written.
@@ -90,7 +90,7 @@ internal sealed class StateVersionGate(
                     return false;
                 }
 
-                await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
+                await progress.Applied.WaitAsync(progress.Committed, cancellation);
 
                 // The cluster is new only if it has no write, and still has its initial configuration.
                 _mayBeNew = revision() == 0 && configurations.Newest(log).Index == 0;
@@ -107,9 +107,9 @@ internal sealed class StateVersionGate(
                 // Stop at the version of the release that created the cluster, so that a downgrade stays possible.
                 MaximumIfNew = options.BegunWith,
                 // Session tokens may include the origin only if it is in the log before every write.
-                PrecedesWrites = await HasNoWritesAsync(cancellation).ConfigureAwait(false),
+                PrecedesWrites = await HasNoWritesAsync(cancellation),
             };
-            var response = await ChangeConfiguration(raise, cancellation).ConfigureAwait(false);
+            var response = await ChangeConfiguration(raise, cancellation);
             if (response is MembershipResponse.Done)
             {
                 _mayBeNew = false;
@@ -134,7 +134,7 @@ internal sealed class StateVersionGate(
     {
         try
         {
-            if (ChecksEveryWrite && !await AllowFirstWriteAsync(cancellation).ConfigureAwait(false))
+            if (ChecksEveryWrite && !await AllowFirstWriteAsync(cancellation))
             {
                 return new Proposal.NotLeader();
             }
@@ -150,9 +150,9 @@ internal sealed class StateVersionGate(
                 }
 
                 MembershipResponse response;
-                using (await _raising.AcquireAsync(cancellation).ConfigureAwait(false))
+                using (await _raising.AcquireAsync(cancellation))
                 {
-                    response = await RaiseAsync(version, cancellation).ConfigureAwait(false);
+                    response = await RaiseAsync(version, cancellation);
                 }
 
                 switch (response)
@@ -161,8 +161,8 @@ internal sealed class StateVersionGate(
                         break;
                     case MembershipResponse.Rejected { Reason: MembershipRejection.ChangeInProgress }:
                         // Wait for the other change, and retry. It may not be in the log yet, so also pause.
-                        await progress.Applied.WaitAsync(newest.Index, cancellation).ConfigureAwait(false);
-                        await Task.Delay(options.HeartbeatInterval / 4, time, cancellation).ConfigureAwait(false);
+                        await progress.Applied.WaitAsync(newest.Index, cancellation);
+                        await Task.Delay(options.HeartbeatInterval / 4, time, cancellation);
                         break;
                     case MembershipResponse.Rejected:
                         return new Proposal.TooNew(version, allowed);
@@ -199,14 +199,14 @@ internal sealed class StateVersionGate(
             return true;
         }
 
-        if (!await InitializeAsync(cancellation).ConfigureAwait(false))
+        if (!await InitializeAsync(cancellation))
         {
             return false;
         }
 
         // Another caller's InitializeAsync may be running, and may already have set PrecedesWrites. This write must not
         // reach the log before that request, so wait for its lock.
-        using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
+        using var permit = await _raising.AcquireAsync(cancellation);
         _hasAllowedWrite = true;
         return true;
     }
@@ -219,7 +219,7 @@ internal sealed class StateVersionGate(
             return false;
         }
 
-        await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
+        await progress.Applied.WaitAsync(progress.Committed, cancellation);
         return revision() == 0;
     }
 }

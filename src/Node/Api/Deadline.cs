@@ -77,7 +77,6 @@ internal readonly struct Deadline : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         // Reuse only a source whose timer has certainly stopped, or it could cancel the next request.

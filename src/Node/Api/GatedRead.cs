@@ -21,7 +21,6 @@ internal abstract class GatedRead : RowsQuery, IAuthorizable
 /// <summary>A read that builds its complete result from a view at once, without streaming.</summary>
 internal abstract class Lookup : GatedRead
 {
-    /// <inheritdoc/>
     public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view)
     {
         using (view)

@@ -8,16 +8,12 @@ namespace RaftCluster.Node.Api;
 /// The context for a write that the node proposes by itself. It has no caller, and no request that could be forwarded
 /// to the leader.
 /// </summary>
-/// <param name="node">This node.</param>
 internal sealed class InternalRequest(NodeServices node) : RequestContext
 {
-    /// <inheritdoc/>
     public override NodeServices Node => node;
 
-    /// <inheritdoc/>
     public override CallerOptions Options { get; } = new();
 
-    /// <inheritdoc/>
     public override CancellationToken Aborted => node.Health.Ending;
 
     /// <summary>Always true, because the request is a write.</summary>
@@ -30,7 +26,6 @@ internal sealed class InternalRequest(NodeServices node) : RequestContext
     public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
         new(Forwarded.Unknown);
 
-    /// <inheritdoc/>
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
         throw new InvariantException("a node's own proposal has no idempotency key");
 }

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Api;
 /// One session for all clients of a protocol that has no session tokens. A follower may acknowledge a write before it
 /// has applied it, and such clients still expect to see that write in their next local read at the same node.
 /// </summary>
-/// <param name="node">This node.</param>
 internal sealed class NodeSession(NodeServices node)
 {
     /// <summary>After this time, a node that is cut off responds from its local rows.</summary>
@@ -85,7 +84,6 @@ internal sealed class NodeSession(NodeServices node)
     /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseTime"/>. The caller
     /// checks the token.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="id">The lease.</param>
     public ValueTask ReportLeaseTimeAsync(RequestContext request, long id) =>
         LeaderPath.RunAsync(

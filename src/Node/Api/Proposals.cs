@@ -26,7 +26,6 @@ internal static class Proposals
     );
 
     /// <summary>Proposes a change.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="change">The change to propose.</param>
     /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="deadline">How long it may take.</param>

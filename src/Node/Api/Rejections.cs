@@ -23,9 +23,7 @@ internal static class Rejections
         };
 
     /// <summary>The error for a failed outcome; null for an outcome that the write interprets itself.</summary>
-    /// <param name="outcome">The outcome.</param>
     /// <param name="change">What was to be changed.</param>
-    /// <param name="options">The request's options.</param>
     /// <param name="caller">The caller; null when no tokens are required.</param>
     public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) =>
         outcome switch
@@ -57,8 +55,6 @@ internal static class Rejections
         };
 
     /// <summary>The error for a write of one row whose precondition does not hold.</summary>
-    /// <param name="options">The request's options.</param>
-    /// <param name="revision">The store's revision.</param>
     /// <param name="rowRevision">The revision of the row's last change; 0 for no row.</param>
     public static Problem Precondition(CallerOptions options, long revision, long rowRevision) =>
         new(
@@ -155,7 +151,6 @@ internal static class Rejections
     }
 
     /// <summary>Checks If-Match.</summary>
-    /// <param name="options">The request's options.</param>
     /// <param name="currentRevision">The revision of the resource's last change; 0 when it does not exist.</param>
     /// <param name="revision">The revision that the response reports.</param>
     /// <returns>The rejection; null when there is none.</returns>

@@ -183,7 +183,6 @@ internal abstract class RequestContext : IRowMeter
         return rows;
     }
 
-    /// <inheritdoc/>
     public virtual void ChargeRows(long read, long rewritten) { }
 
     /// <summary>Records that a stream checks its token now. See <see cref="IsAccessCheckDue"/>.</summary>

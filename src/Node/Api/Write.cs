@@ -151,7 +151,6 @@ internal abstract class Write : Change, IAuthorizable
     /// outcome's revision, so that a replay returns the same as the first response. Locks are the exception: they
     /// report the current state.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="outcome">
     /// An outcome of the prepared transaction, other than the failures that <see cref="Rejections"/> handles for all
     /// writes.
@@ -175,6 +174,5 @@ internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? 
 /// <param name="transaction">The transaction, encoded.</param>
 internal abstract class PlainWrite(ReadOnlyMemory<byte> transaction) : Write
 {
-    /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 }

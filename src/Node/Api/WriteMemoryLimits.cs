@@ -48,7 +48,6 @@ internal sealed class WriteMemoryLimits
     /// fill only three quarters of it, so that they can't lock out the others. They have no limit each, because a lease
     /// does not name its token.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="lockName">
     /// The lock that the lease is for, if any. An existing lock can still be renewed and acquired.
     /// </param>
@@ -109,7 +108,6 @@ internal sealed class WriteMemoryLimits
     /// Rejects a write that removes too many keys in one revision, now or at the end of a lease. It also rejects very
     /// long keys and rows with a time to live when their budgets are full.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
     /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
     /// <returns>Null if the write is accepted.</returns>
@@ -151,7 +149,6 @@ internal sealed class WriteMemoryLimits
     /// <param name="transaction">The removal, without its idempotency key and fences.</param>
     /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="options">Its fences and durability.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<Proposal> ProposeLargeRemovalAsync(
         NodeServices node,
         ReadOnlyMemory<byte> transaction,

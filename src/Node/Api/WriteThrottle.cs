@@ -65,7 +65,6 @@ internal sealed class WriteThrottle
     }
 
     /// <summary>Waits until the throttle admits a write, and then proposes it.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="bytes">How long its transactions are.</param>
     /// <param name="propose">Proposes them. It must not enter the throttle again.</param>
     /// <param name="timedOut">Creates the result for a write that is not admitted in time.</param>

@@ -53,7 +53,6 @@ internal sealed class ApiServer(
         await (listener?.StopAsync(cancellation) ?? Task.CompletedTask);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await freshness.DisposeAsync();

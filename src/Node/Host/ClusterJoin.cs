@@ -18,10 +18,7 @@ internal static partial class ClusterJoin
     private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Joins, retrying indefinitely, and then claims the data folder: writes its identity there.</summary>
-    /// <param name="options">The node's options.</param>
     /// <param name="folder">Its folder, which is not claimed yet.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="log">Where it logs.</param>
     /// <param name="stop">Cancels the join.</param>
     /// <returns>Why it can't join; null on success.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>

@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Host;
 /// A temporary HTTP server for a node that waits to join. It reports that the node is alive, so that no supervisor
 /// kills it, and rejects all other requests.
 /// </summary>
-/// <param name="options">The node's options.</param>
-/// <param name="time">The clock.</param>
 internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) : IDisposable
 {
     private ApiListener? _listener;
@@ -57,7 +55,6 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _listener?.Dispose();
 
     private async Task RespondAsync(HttpContext context)

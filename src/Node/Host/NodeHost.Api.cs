@@ -29,10 +29,8 @@ namespace RaftCluster.Node.Host;
 internal sealed partial class NodeHost
 {
     /// <summary>Builds the services that handle requests, and starts listening.</summary>
-    /// <param name="options">The node's options.</param>
     /// <param name="history">The cluster id and the epoch, which session tokens and feed cursors carry.</param>
     /// <param name="consensus">The consensus layer.</param>
-    /// <param name="store">The rows.</param>
     /// <param name="leases">Tracks the expiry of leases.</param>
     /// <param name="backups">Creates backups.</param>
     /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>

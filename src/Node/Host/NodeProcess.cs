@@ -28,10 +28,8 @@ internal static partial class NodeProcess
     }
 
     /// <summary>Runs a node in a process that may host other nodes too.</summary>
-    /// <param name="options">Its options.</param>
     /// <param name="stop">Tells it to stop.</param>
     /// <param name="watchTasks">Called with the node's logger before any background work starts.</param>
-    /// <param name="time">The clock.</param>
     internal static async Task<int> RunAsync(
         NodeOptions options,
         StopSignal stop,

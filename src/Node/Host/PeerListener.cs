@@ -28,7 +28,6 @@ internal sealed class PeerListener : IAsyncDisposable
     /// <param name="address">The address to listen on.</param>
     /// <param name="serve">Serves one connection to its end.</param>
     /// <param name="logging">Where the server logs.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="slots">The port's connection slots.</param>
     /// <param name="protection">The port's TLS settings; null for plaintext only.</param>
     public static async Task<PeerListener> StartAsync(
@@ -81,7 +80,6 @@ internal sealed class PeerListener : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         // Abort the remaining connections. They belong to other nodes, which reconnect later or elsewhere.

@@ -14,9 +14,6 @@ internal static class ScheduledBackups
     /// Reads the recipients (the public keys that backups are encrypted to) and the bucket's credentials, and opens the
     /// store. It sends no request.
     /// </summary>
-    /// <param name="options">The node's options.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="log">The log.</param>
     /// <param name="store">The folder or bucket; null if the node makes no backups.</param>
     /// <returns>Why the node can't start; null if it can.</returns>
     public static StartFault? OpenStore(NodeOptions options, TimeProvider time, ILogger log, out IBackupStore? store)

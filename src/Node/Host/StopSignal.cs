@@ -36,7 +36,6 @@ internal sealed class StopSignal : IDisposable
         _requested.TrySetResult();
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         foreach (var signal in _signals)

@@ -27,7 +27,6 @@ internal sealed partial class Call
     private long _rewrittenBytes;
     private long _sentBytes;
 
-    /// <inheritdoc/>
     public override CallerAccount? Account => _account;
 
     /// <summary>
@@ -40,7 +39,6 @@ internal sealed partial class Call
     public bool IsForwardedByNode =>
         Request.Headers.ContainsKey(HeaderNames.ForwardedBy) && api.Options.Security.IsFromNode(Request);
 
-    /// <inheritdoc/>
     protected override Caller? CurrentCaller =>
         api.Authenticator?.Find(HttpCredentials.Of(Request, api.Options.Security));
 

@@ -33,7 +33,6 @@ internal sealed partial class Call
     }
 
     /// <summary>Waits for the memory of a response that the budget has just rejected, and reserves it.</summary>
-    /// <param name="length">The response's length.</param>
     /// <param name="heldBytes">What the request keeps in memory meanwhile.</param>
     /// <param name="timeout">How long it may wait.</param>
     /// <returns>False if it got none in time, or waiting requests hold too much already.</returns>

@@ -30,7 +30,6 @@ internal sealed partial class Dispatcher(HttpServices api)
     private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
 
     /// <summary>Handles a request.</summary>
-    /// <param name="http">The request.</param>
     /// <param name="lacksSlot">Whether its connection has not yet reserved memory (a slot) for it.</param>
     public Task InvokeAsync(HttpContext http, bool lacksSlot)
     {

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Http;
 
 /// <summary>One HTTP method of a route, with its handler and its description.</summary>
 /// <param name="Verb">The HTTP method.</param>
-/// <param name="Handler">Its handler.</param>
 /// <param name="Describe">
 /// Builds its description. Only the OpenAPI document calls it, so it costs nothing at startup.
 /// </param>

@@ -40,7 +40,6 @@ public abstract record Command(string Table)
         };
 
     /// <summary>Inserts or replaces a row.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The value, stored unchanged.</param>
     /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
@@ -54,13 +53,11 @@ public abstract record Command(string Table)
     ) : Command(Table);
 
     /// <summary>Removes a row.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="When">What must be true of the row.</param>
     public sealed record Delete(string Table, ReadOnlyMemory<byte> Key, Precondition When) : Command(Table);
 
     /// <summary>Removes every row of [<paramref name="Start"/>, <paramref name="End"/>), in one revision.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key that is removed; empty for the first of the table.</param>
     /// <param name="End">The first key that is kept; empty for no bound.</param>
     public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)

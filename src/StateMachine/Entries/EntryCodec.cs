@@ -156,9 +156,6 @@ public static class EntryCodec
     /// <summary>
     /// Encodes a put whose value came in pieces, as from a request's body, copying it once.
     /// </summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The key.</param>
-    /// <param name="value">The value.</param>
     /// <param name="contentType">The value's media type; null when none was given.</param>
     /// <param name="when">What must be true of the row.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
@@ -277,7 +274,6 @@ public static class EntryCodec
 
     /// <summary>Reads the kind of a transaction, skipping a <see cref="CommandKind.Later"/> wrapper.</summary>
     /// <param name="reader">Positioned at the start of the transaction.</param>
-    /// <param name="format">The entry's format.</param>
     internal static CommandKind ReadKind(scoped ref SpanReader reader, byte format = Format)
     {
         var kind = (CommandKind)reader.U8("command kind");

@@ -122,7 +122,6 @@ public static class Growth
     /// <paramref name="maxBytes"/> bytes of memory.
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <param name="store">The rows.</param>
     /// <param name="maxBytes">The limit in bytes.</param>
     public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long maxBytes)
     {

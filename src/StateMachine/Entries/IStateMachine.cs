@@ -22,7 +22,6 @@ public interface IStateMachine : IDisposable
     /// Raft itself uses).
     /// </summary>
     /// <param name="index">The entry's index, above <see cref="Applied"/>'s.</param>
-    /// <param name="term">The entry's term.</param>
     /// <param name="entry">
     /// The entry as <see cref="EntryCodec"/> encoded it; empty for one that only Raft itself uses.
     /// </param>

@@ -21,7 +21,6 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
     /// Returns why a change exceeds the quota, or null. A change that shrinks a table is always accepted, even if the
     /// table stays over its quota.
     /// </summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="before">The table's current size.</param>
     /// <param name="change">The change in size.</param>
     public string? FindViolation(string table, TableSize before, TableSize change)
@@ -76,7 +75,6 @@ internal sealed class Quotas
     /// <summary>Whether a put leaves its table within its quota.</summary>
     /// <param name="rows">The rows. The put's row must be the one that was last looked up.</param>
     /// <param name="current">The current metadata of that row.</param>
-    /// <param name="put">The put.</param>
     public bool Fits(IRowChanges rows, in RowMetadata current, in TransactionView put)
     {
         var table = Names.Of(put.Table);
@@ -93,7 +91,6 @@ internal sealed class Quotas
     }
 
     /// <summary>Updates the cache after a table's definition was written or removed.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
     public void Update(string table, ReadOnlySpan<byte> definition)
     {

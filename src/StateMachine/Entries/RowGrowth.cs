@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>The most that one operation can add to a row.</summary>
-/// <param name="Table">The row's table.</param>
 /// <param name="Key">The row's key; empty if it is generated.</param>
 /// <param name="Bytes">The length of what is written.</param>
 /// <param name="Replaces">Whether that takes the place of the row's value.</param>

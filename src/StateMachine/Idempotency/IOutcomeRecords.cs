@@ -16,9 +16,7 @@ internal interface IOutcomeRecords
     byte[]? Find(byte[] key);
 
     /// <summary>Stores a record under an unused key.</summary>
-    /// <param name="key">The key.</param>
     /// <param name="time">The time in microseconds since 1970 (UTC); not earlier than that of any other record.</param>
-    /// <param name="record">The record.</param>
     void Store(byte[] key, long time, byte[] record);
 
     /// <summary>Forgets a record.</summary>
@@ -30,6 +28,4 @@ internal interface IOutcomeRecords
 
 /// <summary>Identifies a stored outcome record.</summary>
 /// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
-/// <param name="Key">Its key.</param>
-/// <param name="Length">Its length.</param>
 internal readonly record struct OutcomeRecordInfo(long Time, byte[] Key, int Length);

@@ -8,8 +8,6 @@ namespace RaftCluster.StateMachine.Idempotency;
 /// </code>
 /// </summary>
 /// <param name="Time">The time of its entry, in microseconds since 1970 (UTC).</param>
-/// <param name="RequestHash">The hash of the request.</param>
-/// <param name="Outcome">The request's outcome.</param>
 internal sealed record StoredOutcome(long Time, Hash128 RequestHash, Outcome Outcome)
 {
     public const byte Format = 1;

@@ -39,7 +39,6 @@ internal sealed class Guards
     /// Updates the index from a lock's row. Called for every lock when a store is opened, and then for each that a
     /// transaction changes.
     /// </summary>
-    /// <param name="name">The lock's name.</param>
     /// <param name="value">The row's value; empty when it was removed.</param>
     public void Update(string name, ReadOnlySpan<byte> value)
     {
@@ -67,8 +66,6 @@ internal sealed class Guards
     /// Returns the first lock, by name, that guards the key and whose fence the writer did not send; null if there is
     /// none.
     /// </summary>
-    /// <param name="table">The table's name.</param>
-    /// <param name="key">The key.</param>
     /// <param name="fences">The writer's fences, already validated.</param>
     public string? FindMissingFence(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, ReadOnlySpan<Fence> fences)
     {
@@ -99,7 +96,6 @@ internal sealed class Guards
     /// Returns the first lock, by name, that guards any key of the range and whose fence the writer did not send; null
     /// if there is none.
     /// </summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="fences">The writer's fences, already validated.</param>

@@ -250,7 +250,6 @@ public abstract partial record OperationResult
     /// <param name="Position">The position in the queue; 1 for the next to get the lock.</param>
     /// <param name="Lease">The lease whose end cancels the wait.</param>
     /// <param name="Holder">The current holder.</param>
-    /// <param name="Fence">The holder's fence.</param>
     /// <param name="SinceMicros">Since when it is held, in microseconds since 1970 (UTC).</param>
     public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros)
         : OperationResult
@@ -276,7 +275,6 @@ public abstract partial record OperationResult
 
     /// <summary>Another owner holds the lock.</summary>
     /// <param name="Holder">The current holder.</param>
-    /// <param name="Fence">The holder's fence.</param>
     /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
     public sealed record LockTaken(string Holder, long Fence, long SinceMicros) : OperationResult
     {

@@ -26,7 +26,6 @@ public abstract partial record Operation
     /// Adds to a decimal number, exactly: a row's whole value, or a member of its JSON object. A row or member that is
     /// missing, or null, counts as 0. The row keeps its lease.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Column">The member's name; null for the whole value.</param>
     /// <param name="Amount">A number as JSON writes it.</param>
@@ -68,7 +67,6 @@ public abstract partial record Operation
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Add Read(scoped ref SpanReader reader)

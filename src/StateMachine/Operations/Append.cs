@@ -9,7 +9,6 @@ public abstract partial record Operation
     /// Appends bytes to a value, creating the row if it is missing. An existing row keeps its lease and its content
     /// type.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The bytes to add.</param>
     /// <param name="ContentType">The media type for a newly created row; null for none.</param>
@@ -35,7 +34,6 @@ public abstract partial record Operation
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Append Read(scoped ref SpanReader reader)

@@ -27,7 +27,6 @@ public abstract partial record Operation
 
         internal override bool Grows => Then.Concat(Else).Any(operation => operation.Grows);
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
             [.. If.Select(TouchedKeys.Of), .. Then.Concat(Else).SelectMany(operation => operation.Touches())];
 

@@ -5,7 +5,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Removes a row, if there is one.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     public sealed record Delete(string Table, ReadOnlyMemory<byte> Key) : Operation(Table)
     {
@@ -19,7 +18,6 @@ public abstract partial record Operation
         // A delete creates no row, so it is accepted on a full disk.
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Delete Read(scoped ref SpanReader reader) => new(reader.ReadTable(), reader.ReadKey());

@@ -5,7 +5,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Removes every row of [<paramref name="Start"/>, <paramref name="End"/>).</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key that is removed; empty for the first of the table.</param>
     /// <param name="End">The first key that is kept; empty for no bound.</param>
     public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
@@ -20,7 +19,6 @@ public abstract partial record Operation
         // It only removes rows, so it is accepted on a full disk too.
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: true)];
 
         internal static DeleteRange Read(scoped ref SpanReader reader) =>

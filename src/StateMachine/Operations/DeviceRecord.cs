@@ -6,7 +6,6 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>A row of <see cref="SystemTables.Devices"/>: the outcome of a device's last upload.</summary>
-/// <param name="Number">The upload's number.</param>
 /// <param name="Hash">The hash of its bytes.</param>
 /// <param name="Rejected">Its writes that were rejected.</param>
 /// <param name="Token">The token whose quota it counts against; null for none.</param>

@@ -5,7 +5,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Reads a row, including the changes of the transaction's earlier operations.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     public sealed record Get(string Table, ReadOnlyMemory<byte> Key) : Operation(Table)
     {
@@ -19,7 +18,6 @@ public abstract partial record Operation
         /// <summary>It writes nothing, so it is allowed on a full disk.</summary>
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: false)];
 
         internal static Get Read(scoped ref SpanReader reader) => new(reader.ReadTable(), reader.ReadKey());

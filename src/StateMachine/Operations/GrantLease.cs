@@ -139,7 +139,6 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>A lease was created.</summary>
-    /// <param name="Id">Its id.</param>
     /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
     public sealed record LeaseGranted(long Id, long TtlMs) : OperationResult
     {

@@ -8,9 +8,7 @@ public abstract partial record Operation
     /// Replays a change from another store. A transaction of imports creates several revisions in sequence, and stops
     /// before the first that fails.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
-    /// <param name="Value">The value.</param>
     /// <param name="Lease">The lease that the row is on; 0 for none.</param>
     /// <param name="Version">The row's version afterwards: 1 recreates the row, and 0 deletes it.</param>
     /// <param name="BeginsRevision">Whether it starts a new revision after the previous operation.</param>
@@ -37,7 +35,6 @@ public abstract partial record Operation
         // A delete needs no disk space, so it is accepted on a full disk too.
         internal override bool Grows => Version > 0;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Import Read(scoped ref SpanReader reader)

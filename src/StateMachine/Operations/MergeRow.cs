@@ -8,7 +8,6 @@ public abstract partial record Operation
     /// <summary>
     /// Merges versions into a row of a shared table: those of another site, or a client's resolution of a conflict.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Record">The versions, encoded as a <see cref="Sites.SharedRecord"/>.</param>
     public sealed record MergeRow(string Table, ReadOnlyMemory<byte> Record) : Operation(Table)
     {
@@ -20,7 +19,6 @@ public abstract partial record Operation
 
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
             [TouchedKeys.Row(Table, SharedRecord.Read(Record).Key, writes: true)];
 

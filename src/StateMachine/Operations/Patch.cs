@@ -10,7 +10,6 @@ public abstract partial record Operation
     /// Merges a patch into a row's JSON object (RFC 7396). Members that the patch does not name keep their exact bytes,
     /// and the row keeps its lease. Does nothing if there is no row.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">A JSON object.</param>
     /// <param name="MustExist">Whether the caller gets an error response if there is no row.</param>
@@ -63,7 +62,6 @@ public abstract partial record Operation
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Patch Read(scoped ref SpanReader reader)

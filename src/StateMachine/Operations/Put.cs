@@ -8,7 +8,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Inserts or replaces a row. A replaced row leaves its previous lease.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes; empty when the key is the revision.</param>
     /// <param name="Value">The value, stored unchanged.</param>
     /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
@@ -36,7 +35,6 @@ public abstract partial record Operation
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
             [
                 // A generated key is not known yet, so it may be any key of the table.

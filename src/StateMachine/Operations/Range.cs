@@ -9,7 +9,6 @@ public abstract partial record Operation
     /// Reads rows of [<paramref name="Start"/>, <paramref name="End"/>) with the changes of the transaction's earlier
     /// operations.
     /// </summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key; empty for the first of the table.</param>
     /// <param name="End">The exclusive end; empty for no bound.</param>
     /// <param name="Limit">
@@ -50,7 +49,6 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: false)];
 
         internal static Range Read(scoped ref SpanReader reader, bool isLong)

@@ -8,7 +8,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Releases a lock, ends the holder's lease, and grants the lock to the first waiter.</summary>
-    /// <param name="Name">The lock's name.</param>
     /// <param name="Owner">The owner that must hold the lock; null to skip this check.</param>
     /// <param name="Fence">The fence that the holder must have; 0 to skip this check.</param>
     /// <param name="Force">Whether to release the lock regardless of its holder.</param>

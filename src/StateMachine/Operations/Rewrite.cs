@@ -5,7 +5,6 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Writes an existing row again, keeping its value or its lease, as etcd's put can.</summary>
-    /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The new value; null to keep the one that the row has.</param>
     /// <param name="Lease">The new lease, or 0 for none; null to keep the current lease.</param>
@@ -25,7 +24,6 @@ public abstract partial record Operation
 
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];
 
         internal static Rewrite Read(scoped ref SpanReader reader)

@@ -1,7 +1,6 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>One row, or a range of rows, that an operation or a condition reads or writes.</summary>
-/// <param name="Table">The table's name.</param>
 /// <param name="Start">The row's key, or the first key of the range.</param>
 /// <param name="End">The exclusive end of the range, empty for no bound; null for one row.</param>
 /// <param name="Writes">Whether the rows may change.</param>

@@ -40,7 +40,6 @@ public sealed record Transaction(
 }
 
 /// <summary>The definition of a table that a transaction was checked against.</summary>
-/// <param name="Table">The table's name.</param>
 /// <param name="Revision">
 /// The revision of its definition's row in <see cref="SystemTables.Tables"/>; 0: there must be none.
 /// </param>

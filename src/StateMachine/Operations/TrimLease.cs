@@ -10,7 +10,6 @@ public abstract partial record Operation
     /// Removes some rows of a lease as its end would, but keeps the lease. A lease whose keys do not fit into memory
     /// together is trimmed in steps before it is ended.
     /// </summary>
-    /// <param name="Lease">The lease.</param>
     /// <param name="Created">
     /// The revision that created the lease, so that a newer lease with the same id keeps its rows.
     /// </param>

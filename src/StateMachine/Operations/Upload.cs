@@ -43,7 +43,6 @@ public abstract partial record Operation
 
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
             [
                 .. Writes

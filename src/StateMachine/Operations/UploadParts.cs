@@ -56,20 +56,17 @@ public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128
 }
 
 /// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>
-/// <param name="Token">The token's name.</param>
 /// <param name="Devices">The maximum number of devices whose last upload used this token.</param>
 /// <param name="Bytes">The maximum total bytes of their outcomes, not counting the first 512 of each.</param>
 public sealed record DeviceQuota(string Token, long Devices, long Bytes);
 
 /// <summary>A table that an upload writes.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Columns">Its columns; default if its rows are any JSON objects.</param>
 /// <param name="MakesKeys">Whether its keys are generated from revisions, so that an upload can't insert a row.</param>
 public sealed record UploadTable(string Name, ImmutableArray<TableColumn> Columns, bool MakesKeys = false);
 
 /// <summary>A change of one row.</summary>
 /// <param name="Table">The index of its table in the upload.</param>
-/// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the writer saw it, a JSON object; empty for an insert.</param>
 /// <param name="Value">The row after the writer's change; empty for a delete.</param>
 /// <param name="Generated">The times and UUIDs for columns that the value lacks, a JSON object; or empty.</param>

@@ -69,7 +69,6 @@ public static class MergedRowExpiry
     /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
     /// <param name="first">The first of them.</param>
-    /// <param name="second">The second.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow first, MergedRow second)
     {
         if (!merged.IsBranched)

@@ -54,7 +54,6 @@ public sealed class ReplicaEntry
     public byte[] End() => _writer.End();
 
     /// <summary>Reads the changes one after the other.</summary>
-    /// <param name="entry">An entry.</param>
     /// <param name="each">Called with the kind, key and value of each change.</param>
     /// <exception cref="InvariantException">The entry is damaged, or in an unknown format.</exception>
     public static void Read(ReadOnlySpan<byte> entry, ReplicaChangeReader each)
@@ -75,6 +74,5 @@ public sealed class ReplicaEntry
 
 /// <summary>Receives one change of a <see cref="ReplicaEntry"/>.</summary>
 /// <param name="kind">The kind of change.</param>
-/// <param name="key">Its key.</param>
 /// <param name="value">The record or the metadata; empty for the other kinds.</param>
 public delegate void ReplicaChangeReader(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);

@@ -8,7 +8,6 @@ public sealed class ChangeJoiner
     private ReadOnlyMemory<byte> _partial;
 
     /// <summary>Adds the next bytes.</summary>
-    /// <param name="bytes">The bytes.</param>
     /// <param name="isLast">Whether the list ends here. A truncated change then fails when it is read.</param>
     /// <returns>The changes that are complete now.</returns>
     public ReadOnlyMemory<byte> Add(ReadOnlySpan<byte> bytes, bool isLast)

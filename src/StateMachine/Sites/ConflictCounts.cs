@@ -31,7 +31,6 @@ public sealed class ConflictCounts
     /// <summary>
     /// Updates the counts for a row of <see cref="SystemTables.Conflicts"/> that was added or removed.
     /// </summary>
-    /// <param name="key">Its key.</param>
     /// <param name="change">1 or -1; 0 for one that was overwritten.</param>
     internal void OnConflictRowChanged(ReadOnlySpan<byte> key, int change)
     {

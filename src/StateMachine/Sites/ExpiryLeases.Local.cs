@@ -49,8 +49,6 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>
-    /// <param name="rows">The rows.</param>
-    /// <param name="expiry">The expiry.</param>
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     /// <returns>Its id; 0 for never.</returns>
     internal static long FindOrCreate(Overlay rows, Expiry expiry, long currentLease)

@@ -99,7 +99,6 @@ public static partial class ExpiryLeases
         Find(rows, id) is { } lease ? ExpiryToSend(id, lease, rows.Time) : default;
 
     /// <summary>The expiry to record for a local write of a row.</summary>
-    /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="id">The lease that the row is on now; 0 for none.</param>
     /// <param name="recordKey">The key of the row's record.</param>

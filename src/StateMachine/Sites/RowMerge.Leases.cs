@@ -53,7 +53,6 @@ internal readonly partial struct RowMerge
     /// </remarks>
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     /// <param name="local">The row before the merge.</param>
-    /// <param name="localExpiries">Its expiries.</param>
     /// <param name="result">The merged row.</param>
     /// <param name="expiries">The expiries of the merged row.</param>
     private bool TryKeepLease(

@@ -37,8 +37,6 @@ internal readonly partial struct RowMerge(
     /// <summary>
     /// Merges versions from another site, or applies a local write that names the versions it replaces.
     /// </summary>
-    /// <param name="rows">The rows.</param>
-    /// <param name="table">The table's name.</param>
     /// <param name="remote">The other site's record of the row, or a resolution.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="sender">The id of the site that sent them; 0 for none.</param>

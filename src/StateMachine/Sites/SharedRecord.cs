@@ -17,7 +17,6 @@ namespace RaftCluster.StateMachine.Sites;
 /// "Agreed" versions are concurrent ones that had the same value: see <see cref="Agreed"/>.
 /// In the stored form, the newest version has no content, because the row itself holds it.
 /// </summary>
-/// <param name="Key">The row's key.</param>
 /// <param name="Versions">
 /// The concurrent versions, newest first, and their version vector <c>Seen</c>. <c>Merged</c> has the columns of a row
 /// that is merged by columns, and is null for any other row.
@@ -120,7 +119,6 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// Builds a write that replaces exactly the versions that its client has read. Its stamp, with the time 1, is only
     /// a placeholder.
     /// </summary>
-    /// <param name="key">The row's key.</param>
     /// <param name="seen">The version vector that the client has read.</param>
     /// <param name="value">The new value; null to delete the row.</param>
     public static SharedRecord Resolve(ReadOnlyMemory<byte> key, VersionVector seen, ReadOnlyMemory<byte>? value) =>

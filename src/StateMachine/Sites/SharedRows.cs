@@ -50,8 +50,6 @@ public static class SharedRows
 
     /// <summary>All versions of a row in a read view.</summary>
     /// <param name="rows">The view.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="revision">The revision to read at.</param>
     /// <param name="baseOrigin">The origin of the table's rows from before the sharing.</param>
     public static SharedRecord Read(
@@ -202,9 +200,6 @@ public static class SharedRows
     }
 
     /// <summary>Stores a version that lost.</summary>
-    /// <param name="rows">The transaction's rows.</param>
-    /// <param name="table">The table.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null to record none.</param>
     /// <param name="copiedFrom">The id of the site from whose copy of the table it comes; 0 for none.</param>

@@ -11,7 +11,6 @@ namespace RaftCluster.StateMachine.Sites;
 /// The part of a shared table's definition that the state machine needs to apply entries. It also caches the version
 /// vector of the table's forgotten tombstones.
 /// </summary>
-/// <param name="name">The table's name.</param>
 internal sealed class SharedTable(string name)
 {
     /// <summary>

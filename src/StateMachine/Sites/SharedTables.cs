@@ -90,7 +90,6 @@ internal sealed class SharedTables
         };
 
     /// <summary>Updates the cache for a table definition that was written or removed.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="definition">The definition; empty for none.</param>
     public void OnTableChanged(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition)
     {

@@ -71,7 +71,6 @@ public enum SiteChangeKind : byte
 /// change = kind:u8, table length:u8, table, record length:u32, record
 /// </code>
 /// </summary>
-/// <param name="Kind">Its kind.</param>
 /// <param name="Table">The table; empty in a commit.</param>
 /// <param name="Record">A <see cref="SharedRecord"/>; empty in a commit.</param>
 public readonly record struct SiteChange(SiteChangeKind Kind, string Table, ReadOnlyMemory<byte> Record)

@@ -28,10 +28,8 @@ internal sealed class ChangedRows : IPastRows
         _descending = descending;
     }
 
-    /// <inheritdoc/>
     public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_index].Span);
 
-    /// <inheritdoc/>
     public ReadOnlySpan<byte> Value => _history.Value;
 
     /// <summary>
@@ -102,7 +100,6 @@ internal sealed class ChangedRows : IPastRows
         return false;
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _history.Dispose();
 
     /// <summary>

@@ -72,7 +72,6 @@ internal sealed class ClearedRows : IDisposable
         return _hasInPlace || _hasMoved;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _inPlace?.Dispose();

@@ -56,7 +56,6 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
         return false;
     }
 
-    /// <inheritdoc/>
     public void Dispose() => history.Dispose();
 
     /// <summary>

@@ -45,7 +45,6 @@ internal sealed class CountQuery
     }
 
     /// <summary>Returns the count; null if the index can't provide it.</summary>
-    /// <param name="view">The view.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">Any revision that the view can still read.</param>

@@ -34,7 +34,6 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
     private long _bytes;
 
     /// <summary>Adds a key, which is greater than the one before.</summary>
-    /// <param name="rowKey">The key.</param>
     /// <param name="delta">1 when it was added, -1 when it was removed, 0 for both.</param>
     public void Add(ReadOnlySpan<byte> rowKey, int delta)
     {

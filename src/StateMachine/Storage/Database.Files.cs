@@ -100,7 +100,6 @@ internal sealed unsafe partial class Database
     /// Rewrites a whole family without its removed data, and waits for that. Writes continue meanwhile. If RocksDB
     /// rejects the rewrite, it reports no error and leaves the files unchanged.
     /// </summary>
-    /// <param name="family">The family.</param>
     /// <param name="skipLowestLevel">Whether to skip files of the lowest level that no newer file overlaps.</param>
     public void Rewrite(Family family, bool skipLowestLevel = false)
     {

@@ -193,7 +193,6 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>Reads the newest values of some keys in one search.</summary>
-    /// <param name="family">Their family.</param>
     /// <param name="bytes">Holds the keys.</param>
     /// <param name="keys">The range of each key in <paramref name="bytes"/>.</param>
     /// <param name="values">Receives a value for each key. The caller must dispose them, even after a failure.</param>

@@ -13,7 +13,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// the client has received it, and nothing reports that. So responses and their files are tracked by weak references:
 /// once the garbage collector has freed one, it is no longer in use.
 /// </remarks>
-/// <param name="folder">The store's folder.</param>
 /// <param name="budget">How many bytes stay in memory.</param>
 internal sealed class EntryMemory(string folder, long budget) : IDisposable
 {

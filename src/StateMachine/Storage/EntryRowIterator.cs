@@ -31,7 +31,6 @@ internal sealed class EntryRowIterator : IRowIterator
     /// The entry's changes. The entry may continue to change rows that the iterator has passed.
     /// </param>
     /// <param name="cleared">The cleared ranges, whose rows are skipped.</param>
-    /// <param name="table">The table's name.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="descending">From the last key to the first.</param>

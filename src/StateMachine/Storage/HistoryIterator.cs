@@ -39,7 +39,6 @@ internal sealed class HistoryIterator : IPastRows
     /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
-    /// <param name="revision">The revision.</param>
     /// <param name="descending">From the last key to the first.</param>
     public HistoryIterator(
         ReadView view,

@@ -44,9 +44,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     /// <summary>
     /// Finds the version of a row that was the newest at a revision; false when the row did not exist then.
     /// </summary>
-    /// <param name="rowKey">The row's key.</param>
     /// <param name="current">The row's current version, which is newer; none if the row has been removed.</param>
-    /// <param name="revision">The revision.</param>
     public bool FindAt(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision)
     {
         if (FindFormer(rowKey, current, revision))

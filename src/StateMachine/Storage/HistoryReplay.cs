@@ -70,10 +70,8 @@ public sealed class HistoryReplay : IDisposable
     /// <summary>Replays an insert or an update.</summary>
     /// <param name="operation">Which of the two.</param>
     /// <param name="table">The table's name, in UTF-8.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="version">Which version of the row it is.</param>
     /// <param name="contentType">The value's media type; empty for none.</param>
-    /// <param name="value">The value.</param>
     /// <exception cref="HistoryMismatchException">
     /// An inserted row already exists, or an updated row does not.
     /// </exception>

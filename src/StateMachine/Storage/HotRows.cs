@@ -39,8 +39,6 @@ internal sealed class HotRows
     private int _evictions;
 
     /// <summary>Looks for a row.</summary>
-    /// <param name="rowKey">Its key.</param>
-    /// <param name="metadata">Its metadata.</param>
     /// <param name="record">Its record; valid until anything is written or removed.</param>
     public bool TryGet(ReadOnlySpan<byte> rowKey, out RowMetadata metadata, out ReadOnlyMemory<byte> record)
     {
@@ -145,8 +143,6 @@ internal sealed class HotRows
     }
 
     /// <summary>The slot of a row; -1 for none.</summary>
-    /// <param name="rowKey">Its key.</param>
-    /// <param name="hash">The key's hash.</param>
     private int Find(ReadOnlySpan<byte> rowKey, out ulong hash)
     {
         hash = XxHash3.HashToUInt64(rowKey);

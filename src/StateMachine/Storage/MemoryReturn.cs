@@ -90,7 +90,6 @@ public static class MemoryReturn
     private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
 
     /// <summary>Called after an entry was applied. Collects or trims if enough garbage has accumulated.</summary>
-    /// <param name="length">Its length.</param>
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void AfterEntry(int length, long allocated)
     {
@@ -151,7 +150,6 @@ public static class MemoryReturn
     /// Called after a record of a table without a leader was read, written or received. Many threads leave arrays
     /// behind, so this collects according to the growth of the heap.
     /// </summary>
-    /// <param name="length">Its length.</param>
     public static void AfterRecord(long length)
     {
         if (length <= MaxShortLength || !HasLittleMemory)
@@ -178,7 +176,6 @@ public static class MemoryReturn
     /// stores and the program's code take the rest of a small container.
     /// </summary>
     /// <param name="afterCollection">The heap size after the last collection.</param>
-    /// <param name="limit">The heap's limit.</param>
     internal static long MaxHeap(long afterCollection, long limit) =>
         Math.Clamp(limit / 2, afterCollection + (limit / 12), afterCollection + (limit / 4));
 
@@ -187,7 +184,6 @@ public static class MemoryReturn
     /// the last collection ended near that, a 12th of the limit must be added first, so that collections do not repeat.
     /// </summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
-    /// <param name="limit">The heap's limit.</param>
     internal static long MaxResident(long afterCollection, long limit) =>
         Math.Max(limit / 5 * 4, afterCollection + (limit / 12));
 
@@ -196,7 +192,6 @@ public static class MemoryReturn
     /// container.
     /// </summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
-    /// <param name="limit">The heap's limit.</param>
     internal static long CriticalResident(long afterCollection, long limit) =>
         Math.Max(limit / 15 * 16, afterCollection + (limit / 12));
 

@@ -14,7 +14,6 @@ internal sealed partial class RowChanges
     private bool? _offsetsKeys;
     private ImmutableArray<Timeline> _timelines;
 
-    /// <inheritdoc/>
     public bool OffsetsKeys
     {
         get
@@ -34,7 +33,6 @@ internal sealed partial class RowChanges
         }
     }
 
-    /// <inheritdoc/>
     public ImmutableArray<Timeline> Timelines
     {
         get

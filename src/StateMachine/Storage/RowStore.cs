@@ -51,10 +51,8 @@ public sealed partial class RowStore : IStateMachine
         }
     }
 
-    /// <inheritdoc/>
     public AppliedPosition Applied => Volatile.Read(ref _view).Position;
 
-    /// <inheritdoc/>
     public Timelines Timelines => Volatile.Read(ref _view).Timelines;
 
     /// <inheritdoc/>
@@ -69,7 +67,6 @@ public sealed partial class RowStore : IStateMachine
             return MetaRecords.ReadPosition(record.Bytes);
         });
 
-    /// <inheritdoc/>
     public ILeaseListener? LeaseListener { get; set; }
 
     /// <summary>Increases when a table without a leader is defined or dropped, or its layout changes.</summary>
@@ -81,13 +78,10 @@ public sealed partial class RowStore : IStateMachine
     /// </summary>
     public long AccessIndex => Volatile.Read(ref _accessIndex);
 
-    /// <inheritdoc/>
     public bool HasHomes => Volatile.Read(ref _generation).Application.HasHomes;
 
-    /// <inheritdoc/>
     public SiteRevisions SiteRevisions => Volatile.Read(ref _generation).SiteRevisions;
 
-    /// <inheritdoc/>
     public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;
 
     /// <summary>Called on the applying thread after <see cref="DefinitionsVersion"/> has increased.</summary>
@@ -240,7 +234,6 @@ public sealed partial class RowStore : IStateMachine
         oldView.Leave();
     }
 
-    /// <inheritdoc/>
     public IRowReader Read()
     {
         while (true)
@@ -279,16 +272,12 @@ public sealed partial class RowStore : IStateMachine
         }
     }
 
-    /// <inheritdoc/>
     public long UnflushedBytes => OnDatabase(static database => database.MemtableBytes());
 
-    /// <inheritdoc/>
     public long MemoryOfFiles => OnDatabase(static database => database.MemoryOfFiles());
 
-    /// <inheritdoc/>
     public long MemoryOfGuards => Volatile.Read(ref _generation).Application.MemoryOfGuards;
 
-    /// <inheritdoc/>
     public StoreStatistics Statistics =>
         OnDatabase(static database => database.GetStatistics()) with
         {

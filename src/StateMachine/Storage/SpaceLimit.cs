@@ -47,7 +47,6 @@ internal sealed class SpaceLimit
     private volatile bool _isUnlimited;
 
     /// <summary>Creates the limit for a store that is about to be opened.</summary>
-    /// <param name="folder">The store's folder.</param>
     public SpaceLimit(string folder)
     {
         var environment = RocksApi.rocksdb_create_default_env();

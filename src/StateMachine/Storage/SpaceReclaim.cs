@@ -146,7 +146,6 @@ internal static class SpaceReclaim
     /// on their way to the lowest level.
     /// </summary>
     /// <param name="database">The store.</param>
-    /// <param name="family">The family.</param>
     /// <param name="max">Where to stop adding up.</param>
     /// <param name="stop">Cancelled to end early.</param>
     private static long SpaceNeededFor(Database database, Family family, long max, CancellationToken stop)

@@ -30,23 +30,19 @@ internal sealed class SpilledBytes : MemoryManager<byte>
         return spilled.CreateMemory(bytes.Length);
     }
 
-    /// <inheritdoc/>
     public override Span<byte> GetSpan() => Load();
 
-    /// <inheritdoc/>
     public override unsafe MemoryHandle Pin(int elementIndex = 0)
     {
         var pinned = GCHandle.Alloc(Load(), GCHandleType.Pinned);
         return new MemoryHandle((byte*)pinned.AddrOfPinnedObject() + elementIndex, pinned);
     }
 
-    /// <inheritdoc/>
     public override void Unpin()
     {
         // Disposing of the handle that Pin returned unpins the array.
     }
 
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         // The caller of Write owns the file, and closes it.

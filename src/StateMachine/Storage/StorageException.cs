@@ -29,7 +29,6 @@ public enum StorageFault
 public sealed class StorageException : Exception
 {
     /// <summary>Describes a failure.</summary>
-    /// <param name="folder">The store's folder.</param>
     /// <param name="fault">What kind it is.</param>
     /// <param name="reason">What happened, in one line.</param>
     /// <param name="cause">The failure underneath, if there is one.</param>

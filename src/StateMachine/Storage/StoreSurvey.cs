@@ -21,7 +21,6 @@ public sealed record StoreSurvey(
     public bool HasEtcdClients { get; init; }
 
     /// <summary>Reads every record of a store that no process has open for use; its folder is only read.</summary>
-    /// <param name="folder">The folder.</param>
     /// <param name="stop">Cancelled to end early.</param>
     /// <exception cref="StorageException">
     /// Something in it is damaged (<see cref="StorageFault.Corrupt"/>), or a newer version of this code made it.
@@ -121,6 +120,5 @@ public sealed record StoreSurvey(
 }
 
 /// <summary>How many rows a table has.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Rows">How many.</param>
 public sealed record TableRows(string Name, long Rows);

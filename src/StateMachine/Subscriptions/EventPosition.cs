@@ -23,7 +23,6 @@ public readonly record struct EventPosition(long Revision, long Position) : ICom
     /// <summary>The later of two positions.</summary>
     public static EventPosition Max(EventPosition one, EventPosition other) => one < other ? other : one;
 
-    /// <inheritdoc/>
     public int CompareTo(EventPosition other) =>
         Revision != other.Revision ? Revision.CompareTo(other.Revision) : Position.CompareTo(other.Position);
 }

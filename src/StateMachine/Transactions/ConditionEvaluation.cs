@@ -12,8 +12,6 @@ namespace RaftCluster.StateMachine;
 internal static class ConditionEvaluation
 {
     /// <summary>Whether all of some conditions are true.</summary>
-    /// <param name="conditions">The conditions.</param>
-    /// <param name="rows">The rows.</param>
     /// <param name="ranges">Evaluates the conditions on ranges together; null to scan for each.</param>
     public static bool AreTrue(ImmutableArray<Condition> conditions, IRowLookup rows, RangeConditions? ranges)
     {

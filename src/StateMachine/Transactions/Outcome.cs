@@ -17,11 +17,9 @@ public abstract record Outcome(long Revision)
     public sealed record Deleted(long Revision, long Count) : Outcome(Revision);
 
     /// <summary>A delete without a precondition found no row: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
     public sealed record Absent(long Revision) : Outcome(Revision);
 
     /// <summary>The precondition does not hold: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
     /// <param name="RowRevision">The revision of the row's last change; 0 when there is no row.</param>
     public sealed record Rejected(long Revision, long RowRevision) : Outcome(Revision);
 
@@ -33,7 +31,6 @@ public abstract record Outcome(long Revision)
         : Outcome(Revision);
 
     /// <summary>A transaction failed: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
     /// <param name="Kind">Why.</param>
     /// <param name="Operation">Which operation of the branch taken failed, from 0; -1 when it was none of them.</param>
     /// <param name="Detail">What exactly, for people.</param>
@@ -42,17 +39,13 @@ public abstract record Outcome(long Revision)
         : Outcome(Revision);
 
     /// <summary>The writer does not hold a lock that it named, or that guards what it wrote: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
-    /// <param name="Lock">The lock's name.</param>
     /// <param name="Fence">The fence of the present holder; 0 when there is none.</param>
     public sealed record Fenced(long Revision, string Lock, long Fence) : Outcome(Revision);
 
     /// <summary>The request was already applied under the same idempotency key: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
     /// <param name="First">The outcome of the first attempt.</param>
     public sealed record Replayed(long Revision, Outcome First) : Outcome(Revision);
 
     /// <summary>A different request has already used the same idempotency key: nothing changed.</summary>
-    /// <param name="Revision">The store's revision.</param>
     public sealed record KeyReused(long Revision) : Outcome(Revision);
 }

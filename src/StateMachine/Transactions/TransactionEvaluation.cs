@@ -16,7 +16,6 @@ internal static class TransactionEvaluation
     private const int NoOperation = -1;
 
     /// <summary>Checks the required definitions, evaluates the conditions, and runs the chosen branch.</summary>
-    /// <param name="transaction">The transaction.</param>
     /// <param name="rows">
     /// An empty overlay. Afterwards it has the transaction's changes, which are valid unless it failed.
     /// </param>

@@ -48,10 +48,8 @@ public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte>
         return order != 0 ? order : Content.Span.SequenceCompareTo(other.Content.Span);
     }
 
-    /// <inheritdoc/>
     public bool Equals(RowVersion? other) => other is not null && CompareTo(other) == 0;
 
-    /// <inheritdoc/>
     public override int GetHashCode() => Stamp.GetHashCode();
 
     /// <summary>Whether one is earlier.</summary>

@@ -20,7 +20,6 @@ public readonly record struct Stamp(long Time, ulong Origin, long Number) : ICom
     /// </summary>
     public static Stamp At(long time, ulong origin) => new(time, origin, time);
 
-    /// <inheritdoc/>
     public int CompareTo(Stamp other)
     {
         if (Time != other.Time)

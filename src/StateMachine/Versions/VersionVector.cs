@@ -116,14 +116,11 @@ public sealed class VersionVector : IEquatable<VersionVector>
         return new VersionVector(both.DrainToImmutable());
     }
 
-    /// <inheritdoc/>
     public bool Equals(VersionVector? other) =>
         other is not null && _origins.AsSpan().SequenceEqual(other._origins.AsSpan());
 
-    /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as VersionVector);
 
-    /// <inheritdoc/>
     public override int GetHashCode()
     {
         var hash = 0;
@@ -135,7 +132,6 @@ public sealed class VersionVector : IEquatable<VersionVector>
         return hash;
     }
 
-    /// <inheritdoc/>
     public override string ToString() => string.Join(", ", _origins.Select(one => $"{one.Origin:x}: {one.Number}"));
 
     /// <summary>The highest write number that was seen of an origin; 0 for none.</summary>

@@ -18,9 +18,7 @@ namespace RaftCluster.Node.Api;
 /// <see cref="FindNewestAsync"/>, which catches up, looks again, and explains a rejection.
 /// </remarks>
 /// <param name="admins">The administrators' tokens from the file, which are valid whatever the rows say.</param>
-/// <param name="store">The rows.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
-/// <param name="time">The clock.</param>
 /// <param name="cluster">Provides the clock by which tokens expire.</param>
 /// <param name="jwts">Identifies the callers with JWTs.</param>
 /// <param name="keys">Fetches the keys of an issuer again.</param>

@@ -12,9 +12,7 @@ namespace RaftCluster.Node.Api;
 /// of two seconds, during which further reads are rejected. Exempt requests renew or release what the caller holds,
 /// such as a lock. The ordinary limits must not stop them, so they have a balance of their own.
 /// </remarks>
-/// <param name="name">The caller's name.</param>
 /// <param name="owner">The table that holds the account.</param>
-/// <param name="time">The clock.</param>
 internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvider time)
 {
     /// <summary>How often a long request looks up whether its caller's limits were changed.</summary>

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Api;
 /// who causes load.
 /// </summary>
 /// <param name="capacity">How many accounts it holds before new users of an issuer share one.</param>
-/// <param name="time">The clock.</param>
 internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollector
 {
     /// <summary>The largest capacity.</summary>
@@ -37,8 +36,6 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     public static int CapacityFor(long heap) => (int)Math.Min(MaxCapacity, heap / HeapPerAccount);
 
     /// <summary>Admits a request.</summary>
-    /// <param name="caller">Its caller.</param>
-    /// <param name="kind">Its kind.</param>
     /// <param name="account">The account that the request must leave when it ends; null if it is rejected.</param>
     /// <param name="isShort">Whether it is known to end by itself, unlike a feed.</param>
     /// <returns>Why it may not pass; null if it may.</returns>
@@ -70,7 +67,6 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     /// <summary>Counts a rejection for the metrics.</summary>
     public void CountRejection(Limit limit) => Interlocked.Increment(ref _rejections[(int)limit]);
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         for (var limit = 0; limit < _rejections.Length; limit++)

@@ -78,7 +78,6 @@ internal sealed class Passwords(TimeProvider time)
     /// <param name="name">The user.</param>
     /// <param name="token">Its row, which has a salt.</param>
     /// <param name="password">What the client has sent.</param>
-    /// <param name="address">The client's address.</param>
     /// <param name="cancellation">Cancelled when the client stops waiting.</param>
     /// <returns>
     /// The token's secret, or null for a wrong password. <c>IsBusy</c> means that too many attempts are waiting, and

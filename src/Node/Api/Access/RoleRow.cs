@@ -96,7 +96,6 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 }
 
 /// <summary>A role that a token was granted.</summary>
-/// <param name="Name">The role's name.</param>
 /// <param name="Created">
 /// The revision that created the role. A role that is created later under the same name is not granted.
 /// </param>

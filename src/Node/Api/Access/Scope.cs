@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// Rows that a token is limited to: a whole table, such as <c>orders</c>, or the keys of a table with a prefix, such as
 /// <c>kv/app/</c>.
 /// </summary>
-/// <param name="Table">The table.</param>
 /// <param name="Prefix">What the keys begin with; empty for every key.</param>
 internal sealed record Scope(string Table, string Prefix)
 {
@@ -56,6 +55,5 @@ internal sealed record Scope(string Table, string Prefix)
         && keys.Start.Span.SequenceCompareTo(Keys.Start.Span) >= 0
         && (Keys.End.IsEmpty || (!keys.End.IsEmpty && keys.End.Span.SequenceCompareTo(Keys.End.Span) <= 0));
 
-    /// <inheritdoc/>
     public override string ToString() => Prefix.Length == 0 ? Table : $"{Table}/{Prefix}";
 }

@@ -4,7 +4,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Changes a token's limits and what it may not use. Its secret and its rights stay.</summary>
-/// <param name="name">Its name.</param>
 /// <param name="patch">A validated merge patch for its row.</param>
 internal sealed class TokenChange(string name, byte[] patch) : Write
 {
@@ -13,7 +12,6 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(name);
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -28,7 +26,6 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfCallerLimits, merge));
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         using var rows = request.ReadRows();

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>Reads what a token may do.</summary>
 internal sealed class TokenLookup(string name) : Lookup
 {
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.TokenFound(revision, NamedToken.Of(row, view))
@@ -16,7 +15,6 @@ internal sealed class TokenLookup(string name) : Lookup
 /// <summary>Lists all tokens.</summary>
 internal sealed class TokenListing : Lookup
 {
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         new Result.TokensListed(
             revision,

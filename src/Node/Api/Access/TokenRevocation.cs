@@ -11,7 +11,6 @@ internal sealed class TokenRevocation(string name)
         )
     )
 {
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

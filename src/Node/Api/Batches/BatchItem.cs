@@ -138,7 +138,6 @@ internal sealed class BatchItem : Change
         );
 
     /// <summary>Writes the JSON members that describe the item's outcome.</summary>
-    /// <param name="json">The writer.</param>
     /// <param name="outcome">The outcome, which must not be a failure.</param>
     public void Write(Utf8JsonWriter json, Outcome outcome)
     {

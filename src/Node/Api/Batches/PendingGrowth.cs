@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <see cref="SharedLimits"/> checks a patch against the stored row, and can't see those bytes. So a patch must wait
 /// for the earlier items once they add too much.
 /// </summary>
-/// <param name="node">This node.</param>
 /// <param name="maximumBytes">How many bytes of such items may be unapplied before a patch.</param>
 internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
 {

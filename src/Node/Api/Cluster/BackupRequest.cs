@@ -10,7 +10,6 @@ internal static class BackupRequest
     private const string Since = "since";
 
     /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="since">The revision after which the incremental backup starts.</param>
     /// <param name="supportsNewestFormat">
     /// Whether the caller can read the newest backup format. An older caller gets the replicas of tables without a

@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Api;
 internal static class LeaderlessConflicts
 {
     /// <summary>Lists the rows that have an open conflict in any replica that responds.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="table">The table.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
     /// <param name="max">The maximum number of rows.</param>
     public static async ValueTask<IReadOnlyList<ConflictView>> ListAsync(

@@ -29,7 +29,6 @@ internal sealed record VersionView(string Id, string? Site, long Time, ReadOnlyM
 }
 
 /// <summary>A row with its versions.</summary>
-/// <param name="Key">Its key.</param>
 /// <param name="Context">The token that a write sends back to replace the live versions.</param>
 /// <param name="Versions">The live versions, and then those that lost, each from newest to oldest.</param>
 internal sealed record ConflictView(byte[] Key, string Context, IReadOnlyList<VersionView> Versions)

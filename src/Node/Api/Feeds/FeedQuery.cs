@@ -20,7 +20,6 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public SnapshotPosition? ResumeAt { get; init; }
 
     /// <summary>Checks that the caller may follow these changes, and that this node has them.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="revision">The node's newest revision.</param>
     /// <returns>Why they can't be followed here; null when they can.</returns>
     public Problem? Check(RequestContext request, out long revision)
@@ -107,7 +106,6 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     }
 
     /// <summary>Opens the feed, for a reader that has acquired a slot with <see cref="Enter"/>.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="revision">The revision that <see cref="Check"/> returned.</param>
     public Feed Open(RequestContext request, long revision)
     {

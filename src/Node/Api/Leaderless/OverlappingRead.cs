@@ -16,12 +16,10 @@ internal static class OverlappingRead
 
     /// <summary>Reads with enough replicas if it can, and otherwise with <paramref name="usual"/>.</summary>
     /// <param name="request">The request, which learns if the result may lack a write.</param>
-    /// <param name="table">The table.</param>
     /// <param name="usual">The options that the request and the table specify.</param>
     /// <param name="read">Reads a row or a page.</param>
     /// <param name="outcomeOf">Finds the error in a result.</param>
     /// <param name="mayWeaken">Whether the response can still say that it covers less.</param>
-    /// <param name="deadline">The request's deadline.</param>
     public static async ValueTask<T> RunAsync<T>(
         RequestContext request,
         Table table,

@@ -30,8 +30,6 @@ internal sealed class ReplicaOptions(string first)
     public string? Resolve { get; set; }
 
     /// <summary>Reads the options of a read.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="table">The row's table.</param>
     /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
     /// <param name="rowOptions">The options; a null in them means the table's default.</param>
     /// <returns>The validation error; null if they are valid.</returns>
@@ -77,8 +75,6 @@ internal sealed class ReplicaOptions(string first)
     }
 
     /// <summary>Reads the options of a write.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="table">The row's table.</param>
     /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
     /// <param name="rowOptions">The options; a null in them means the table's default.</param>
     /// <returns>The validation error; null if they are valid.</returns>

@@ -25,7 +25,6 @@ internal static class ReplicaTransaction
     }
 
     /// <summary>Runs the transaction, and responds in the same form as a table with a leader.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="table">What <see cref="TableOf"/> has found.</param>
     /// <param name="input">The transaction.</param>
     /// <param name="body">The request's body, in case it is forwarded to an owner of the row.</param>

@@ -8,7 +8,6 @@ internal sealed class LeaseEnd(long id) : Write
     /// <summary>True, because any number of rows may be on the lease.</summary>
     public override bool RemovesMany => true;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Permissions.Write);
 
     /// <summary>
@@ -21,7 +20,6 @@ internal sealed class LeaseEnd(long id) : Write
             ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))));
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

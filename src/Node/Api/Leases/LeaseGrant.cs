@@ -10,7 +10,6 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
 {
     private bool _usesOlderFormat;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
     /// <summary>
@@ -38,7 +37,6 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
         return true;
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

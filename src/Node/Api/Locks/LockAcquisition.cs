@@ -68,7 +68,6 @@ internal sealed class LockAcquisition : Write, IDisposable
         _request.Options.Wait = remaining;
     }
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckLock(caller, _acquire.Name, _acquire.Guards);
 
@@ -134,7 +133,6 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// <summary>The parameter to blame for a failure. Only the number of guards can be out of range.</summary>
     public override string? FieldOf(Outcome.Failed failed) => failed.Kind == FailureKind.OutOfRange ? "guard" : null;
 
-    /// <inheritdoc/>
     public void Dispose() => _visit?.Dispose();
 
     // Waits in the lock's queue until the owner holds the lock, loses its position, or the leader changes.

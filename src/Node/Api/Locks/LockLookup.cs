@@ -7,11 +7,9 @@ namespace RaftCluster.Node.Api;
 /// <summary>Reads a lock's holder, queue and guards.</summary>
 internal sealed class LockLookup(string name) : Lookup
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Read) ?? RequestAccess.CheckLock(caller, name, guards: []);
 
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.LockFound(revision, name, LockRow.Read(row.Value.Span))
@@ -23,11 +21,9 @@ internal sealed class LockLookup(string name) : Lookup
 /// <summary>Lists a page of the locks whose names have a prefix, from the name <paramref name="start"/> on.</summary>
 internal sealed class LockListing(byte[] prefix, byte[] start, int limit) : Lookup
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Read) ?? RequestAccess.CheckLocks(caller, prefix);
 
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var range = KeyRange.Prefix(prefix);

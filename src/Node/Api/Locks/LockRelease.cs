@@ -9,11 +9,9 @@ namespace RaftCluster.Node.Api;
 internal sealed class LockRelease(Operation.ReleaseLock release)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRelease(request, caller, release.Name, release.DropGuard);
 
-    /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -25,7 +23,6 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
         return await base.DecideAsync(request, key, deadline);
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         switch (outcome)

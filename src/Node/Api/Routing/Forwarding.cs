@@ -38,8 +38,6 @@ internal static class Forwarding
             : TryAsync(request, body, deadline, tries, isRejectedHere, proposal);
 
     /// <summary>Makes one attempt to have the leader respond.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="body">Its body.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="tries">The number of earlier attempts.</param>
     /// <param name="isRejectedHere">

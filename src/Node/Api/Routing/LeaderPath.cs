@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Api;
 internal static class LeaderPath
 {
     /// <summary>Runs the request and responds.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="decide">
     /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
     /// </param>

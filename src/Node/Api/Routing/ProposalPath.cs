@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Api;
 internal static class ProposalPath
 {
     /// <summary>Proposes the transaction, locally or through the leader.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="transaction">The transaction, encoded.</param>
     /// <param name="removesMany">
     /// Whether it may remove or scan any number of rows. Only the leader knows whether there is capacity for that.

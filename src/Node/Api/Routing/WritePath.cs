@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Api;
 internal static class WritePath
 {
     /// <summary>Runs a write and responds.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="write">The write.</param>
     /// <param name="body">The request's body, in case it must be forwarded to the leader.</param>
     public static ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body) =>
         RequestAccess.Check(request, write) is { } forbidden
@@ -80,8 +78,6 @@ internal static class WritePath
         await FinishAsync(request, await pending.Final);
 
     /// <summary>The key under which the request's outcome is stored; null when it has none.</summary>
-    /// <param name="request">The request.</param>
-    /// <param name="body">Its body.</param>
     private static IdempotencyOptions? KeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key ? Proposals.KeyOf(request, key, request.HashOf(body)) : null;
 

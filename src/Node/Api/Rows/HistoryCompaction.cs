@@ -66,7 +66,6 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             : null;
     }
 
-    /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -77,7 +76,6 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         return await base.DecideAsync(request, key, deadline);
     }
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         if (revision > request.Node.Store.Applied.Revision && !raises)
@@ -117,7 +115,6 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, allowed.Floor), raises)));
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

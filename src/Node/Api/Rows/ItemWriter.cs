@@ -9,8 +9,6 @@ namespace RaftCluster.Node.Api;
 internal static class ItemWriter
 {
     /// <summary>Writes one row.</summary>
-    /// <param name="json">The writer.</param>
-    /// <param name="row">The row.</param>
     /// <param name="form">How its value is formatted.</param>
     /// <param name="keysOnly">Whether to omit its value.</param>
     public static void Write(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly) =>
@@ -25,8 +23,6 @@ internal static class ItemWriter
     }
 
     /// <summary>Writes a row that <see cref="Format"/> has formatted.</summary>
-    /// <param name="json">The writer.</param>
-    /// <param name="row">The row.</param>
     /// <param name="form">How its value is formatted.</param>
     /// <param name="keysOnly">Whether to omit its value.</param>
     /// <param name="ttlMs">The remaining time to live; null for a row that does not expire.</param>

@@ -18,14 +18,11 @@ internal sealed class LeasedPut(
     // The lease is 0 if the put creates its own.
     private readonly (string Table, byte[] Key, long Lease) _row = (table, key, lease.Id);
 
-    /// <inheritdoc/>
     public override bool PutsOnLease => _row.Lease > 0;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, _row.Table, _row.Key, _row.Lease);
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         switch (outcome)
@@ -45,7 +42,6 @@ internal sealed class LeasedPut(
         }
     }
 
-    /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     private static byte[] Encode(

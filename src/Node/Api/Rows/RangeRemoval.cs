@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// together by a <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the cluster has
 /// members of an older version, many rows are also removed one by one.
 /// </summary>
-/// <param name="table">The table's name.</param>
 /// <param name="range">The keys.</param>
 internal abstract class RangeRemoval(string table, KeyRange range) : Write
 {
@@ -25,7 +24,6 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>The keys.</summary>
     protected KeyRange Range => range;
 
-    /// <inheritdoc/>
     public sealed override bool RemovesMany => true;
 
     /// <summary>The conditions of the removal, and the other operations that are applied with it.</summary>

@@ -41,11 +41,9 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
             : base.OneByOne;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? caller.Require(TableName, Range);
 
-    /// <inheritdoc/>
     public override ValueTask<Decision> DecideAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
         _steps = TableName == TableNames.KeyValue ? null : new SharedRangeSteps(TableName, Range);

@@ -64,7 +64,6 @@ internal sealed class RangeWriter(
     /// <summary>
     /// Writes one row, with its remaining time if it expires. A row with a lease is buffered until that time is known.
     /// </summary>
-    /// <param name="row">The row.</param>
     /// <param name="ttlMs">Its remaining time, in a table without a leader. Such tables have no leases.</param>
     /// <param name="conflicts">How many other concurrent versions it has, in a table without a leader.</param>
     /// <returns>False when the slice must end before this row, because its memory budget is used up.</returns>
@@ -132,7 +131,6 @@ internal sealed class RangeWriter(
         _sliceStart = Written;
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)

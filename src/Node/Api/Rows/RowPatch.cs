@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>Merges JSON into a row (RFC 7396).</summary>
 internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : TableWrite(table)
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, rowKey);
 

@@ -15,7 +15,6 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
-    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
@@ -37,7 +36,6 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
             );
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => Inserted(TableName, outcome);
 
     /// <summary>The field of the request that the error names if the lease caused the failure.</summary>
@@ -66,14 +64,12 @@ internal sealed class ValuePost(string table, byte[] value, string? contentType,
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
-    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var key = Encoding.ASCII.GetBytes(moment.NewUuid());
         return Propose(found, key, conditions: [], new Operation.Put(found.Name, key, value, contentType, lease));
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => RowPost.Inserted(TableName, outcome);
 
     /// <summary>The field of the request that the error names if the lease caused the failure.</summary>

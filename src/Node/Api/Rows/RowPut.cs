@@ -19,7 +19,6 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
     /// </summary>
     public override bool PutsOnLease => lease.Id > 0;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key, lease.Id);
 

@@ -7,17 +7,14 @@ namespace RaftCluster.Node.Api;
 /// A put or a delete of one row of <c>kv</c>. Its transaction does not depend on the current rows, so it is encoded in
 /// advance.
 /// </summary>
-/// <param name="key">The row's key.</param>
 /// <param name="transaction">The transaction, encoded.</param>
 internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
 {
     public byte[] Key => key;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableNames.KeyValue, key);
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 
     /// <summary>

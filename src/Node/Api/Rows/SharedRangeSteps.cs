@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// Removes a large range of a shared table in steps. Each row leaves a tombstone, so one revision for all of them would
 /// hold up the writes of every site.
 /// </summary>
-/// <param name="table">The table's name.</param>
 /// <param name="range">The keys.</param>
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {

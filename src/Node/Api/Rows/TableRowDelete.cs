@@ -24,11 +24,9 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         return table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete);
     }
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, table, delete.Key);
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) =>
         HasLeader(request) == false
             ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
@@ -71,7 +69,6 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         return HasLeader(request) != false;
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         // Check the table again: a new leader may have applied its definition only just before this entry.
         FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection

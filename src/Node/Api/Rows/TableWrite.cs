@@ -4,13 +4,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>A write of one row that is validated against its table's definition before it is proposed.</summary>
-/// <param name="table">The table's name.</param>
 internal abstract class TableWrite(string table) : Write
 {
     /// <summary>The table's name.</summary>
     protected string TableName => table;
 
-    /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -30,7 +28,6 @@ internal abstract class TableWrite(string table) : Write
     }
 
     /// <summary>Decides what to propose.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="found">The table, as this node has it.</param>
     /// <param name="moment">The time that default values are computed from.</param>
     protected abstract Plan Prepare(RequestContext request, Table found, DefaultsContext moment);

@@ -6,8 +6,6 @@ namespace RaftCluster.Node.Api;
 /// A put whose client specified no real media type: <c>curl -d</c> labels every body as a form. An existing row keeps
 /// its type.
 /// </summary>
-/// <param name="table">The row's table.</param>
-/// <param name="key">Its key.</param>
 /// <param name="put">Creates the put with a given type.</param>
 internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> put) : Write
 {
@@ -19,13 +17,10 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
     /// </summary>
     private Write _put = put(Form);
 
-    /// <inheritdoc/>
     public override bool PutsOnLease => _put.PutsOnLease;
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => _put.Authorize(request, caller);
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -33,9 +28,7 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
         return _put.Prepare(request);
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => _put.Conclude(request, outcome);
 
-    /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => _put.FieldOf(failed);
 }

@@ -51,7 +51,6 @@ internal sealed class SessionTokens(NodeServices node)
     }
 
     /// <summary>The token of a session that has seen a revision.</summary>
-    /// <param name="revision">The revision.</param>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
     /// <param name="leader">What that leader had applied.</param>
     public SessionToken At(long revision, long term = 0, LeaderMark? leader = null)

@@ -3,7 +3,6 @@ using System.Text.Json;
 namespace RaftCluster.Node.Api;
 
 /// <summary>One member of a rule's <c>when</c>.</summary>
-/// <param name="Claim">The claim.</param>
 /// <param name="Value">What the claim must be or contain.</param>
 /// <param name="IsWord">Whether the value is one word of a string with spaces, as in <c>scope</c>.</param>
 internal sealed record ClaimCondition(ClaimPointer Claim, JsonElement Value, bool IsWord)

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Api;
 /// <see cref="SystemTables.Issuers"/>. The row has the fetched keys, so all nodes accept the same JWTs, and a restart
 /// needs no provider.
 /// </summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Definition">What the administrator specified.</param>
 /// <param name="Keys">The keys that verify its JWTs.</param>
 /// <param name="Error">Why the last fetch failed, or which keys were skipped; null if all is well.</param>

@@ -17,9 +17,7 @@ namespace RaftCluster.Node.Api;
 /// </remarks>
 /// <param name="consensus">The consensus layer.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
-/// <param name="issuers">The issuers.</param>
 /// <param name="fetcher">Fetches keys.</param>
-/// <param name="time">The clock.</param>
 /// <param name="callLeader">Requests a throttled refresh of an issuer, and returns whether that succeeded.</param>
 /// <param name="stopping">Cancelled when the node stops.</param>
 internal sealed class IssuerKeys(
@@ -58,7 +56,6 @@ internal sealed class IssuerKeys(
     public FairQueue<string> Definitions { get; } = new(capacity: 1);
 
     /// <summary>Fetches an issuer's keys now, on the leader.</summary>
-    /// <param name="name">The issuer's name.</param>
     /// <param name="timeout">How long the provider may take.</param>
     /// <param name="acceptsEmpty">Whether an empty JWKS removes all keys, as when an administrator asks.</param>
     /// <param name="cancellation">Ends the attempt.</param>

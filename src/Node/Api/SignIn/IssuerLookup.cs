@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>Reads an issuer.</summary>
 internal sealed class IssuerLookup(string name) : Lookup
 {
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Issuers, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.IssuerFound(revision, Issuer.Read(row))
@@ -16,7 +15,6 @@ internal sealed class IssuerLookup(string name) : Lookup
 /// <summary>Lists all issuers.</summary>
 internal sealed class IssuerListing : Lookup
 {
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         new Result.IssuersListed(
             revision,

@@ -5,7 +5,6 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Api;
 
 /// <summary>A rule of an issuer (an identity provider): the right that a JWT with certain claims gets.</summary>
-/// <param name="Right">The right.</param>
 /// <param name="On">The rows that the right is limited to, such as <c>notes/{sub}/</c>; empty for all rows.</param>
 /// <param name="When">The conditions that the JWT must meet.</param>
 internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On, ImmutableArray<ClaimCondition> When)

@@ -46,7 +46,6 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         }
     }
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         var issuers = request.Node.IssuerKeys.Issuers.Current;
@@ -80,7 +79,6 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
             : Plan.Propose(_issuer.EncodePut());
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
@@ -109,7 +107,6 @@ internal sealed class IssuerDeletion(string name)
         )
     )
 {
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -8,8 +8,6 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>A parsed JWT (RFC 7519). Nothing in it can be trusted before <see cref="IsSignedBy"/> says so.</summary>
 /// <param name="Text">The JWT as it was sent.</param>
-/// <param name="Header">Its header.</param>
-/// <param name="Claims">Its claims.</param>
 internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 {
     /// <summary>The maximum length of a JWT.</summary>

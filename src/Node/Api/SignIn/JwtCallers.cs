@@ -25,7 +25,6 @@ internal readonly record struct JwtVerdict(Caller? Caller, Problem? Problem)
 /// changes. Each rejection names its check by one word: issuer, audience, purpose, expired, signature, key or
 /// algorithm.
 /// </summary>
-/// <param name="issuers">The issuers.</param>
 /// <param name="cluster">Provides the clock by which JWTs expire.</param>
 internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster)
 {

@@ -22,7 +22,6 @@ internal static class JwtRights
     private const int MaxNotes = 64;
 
     /// <summary>Builds the caller. One without rights is still identified, so that it can be told why.</summary>
-    /// <param name="issuer">The JWT's issuer.</param>
     /// <param name="claims">The JWT's claims, which were verified.</param>
     /// <param name="expires">When the JWT expires.</param>
     public static Caller CallerOf(Issuer issuer, JsonElement claims, DateTimeOffset expires)

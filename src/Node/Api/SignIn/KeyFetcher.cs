@@ -24,7 +24,6 @@ internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure)
 /// proxy, and sends no credentials.
 /// </summary>
 /// <param name="allowed">The hosts from which keys may be fetched.</param>
-/// <param name="time">The clock.</param>
 internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
 {
     /// <summary>The maximum length of a provider's response.</summary>
@@ -56,7 +55,6 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
     }
 
     /// <summary>Fetches the keys. A definition that has keys gets those.</summary>
-    /// <param name="issuer">The issuer.</param>
     /// <param name="timeout">A limit that applies if it is shorter than <see cref="Timeout"/>.</param>
     /// <param name="cancellation">Ends the fetch as a failure.</param>
     public async Task<FetchedKeys> FetchAsync(IssuerDefinition issuer, TimeSpan timeout, CancellationToken cancellation)

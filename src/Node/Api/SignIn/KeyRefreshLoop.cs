@@ -24,7 +24,6 @@ internal sealed class KeyRefreshLoop : IAsyncDisposable
             _stopping.Token
         );
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

@@ -67,7 +67,6 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
     }
 
     /// <summary>The scopes for a JWT: one for each combination of its claims' usable values.</summary>
-    /// <param name="claims">The JWT's claims.</param>
     /// <param name="max">How many combinations are built at most.</param>
     /// <param name="ignored">Gets a note for each value that gives no scope.</param>
     /// <param name="encodes">Whether integers count, and separators in a value are percent-encoded.</param>

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// Where a request for a row must go: to the row's home, the one site that may write it, as far as this site knows.
 /// </summary>
-/// <param name="Table">The row's table.</param>
 /// <param name="Key">The row's key; empty if it is yet to be generated.</param>
 /// <param name="DefinitionRevision">The revision of the table definition that this route comes from.</param>
 internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevision)

@@ -17,9 +17,7 @@ internal sealed partial class HomeWrite
 {
     /// <summary>Responds to the client according to a site's reply to the write.</summary>
     /// <param name="site">The home, or a former home that has applied an earlier attempt.</param>
-    /// <param name="reply">Its reply.</param>
     /// <param name="before">The local row just before the write was sent; null if there was none, or unknown.</param>
-    /// <param name="deadline">The request's deadline.</param>
     private async ValueTask RespondFromReplyAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         // IsRetryable means that the client has sent an idempotency key, so only then is a replay reported to it.

@@ -16,7 +16,6 @@ internal sealed partial class HomeWrite
 {
     /// <summary>Queries each former home, and responds if one has the outcome or can't be asked.</summary>
     /// <param name="since">The local revision at which the first attempt was sent.</param>
-    /// <param name="deadline">The request's deadline.</param>
     /// <returns>Whether a response was sent. If not, no former home has applied the write.</returns>
     private async ValueTask<bool> TryRespondFromFormerHomeAsync(long since, Deadline deadline)
     {

@@ -69,7 +69,6 @@ internal sealed partial class HomeWrite
     /// </summary>
     /// <param name="site">The home.</param>
     /// <param name="homeCondition">The request's <c>If-Match</c>, already translated.</param>
-    /// <param name="deadline">The request's deadline.</param>
     private async ValueTask<(long Lease, Problem? Rejection)> TranslateLeaseAsync(
         SiteRow site,
         Precondition homeCondition,

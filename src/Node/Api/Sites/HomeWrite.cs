@@ -216,7 +216,6 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// <summary>Sends the write to its home, with the condition and the lease translated, and responds.</summary>
     /// <param name="site">The home.</param>
     /// <param name="isRetry">Whether an earlier attempt may have been sent.</param>
-    /// <param name="deadline">The request's deadline.</param>
     private async ValueTask WriteAtHomeAsync(SiteRow site, bool isRetry, Deadline deadline)
     {
         // A local lease can be translated only if an If-Match ties it to the row's current version.

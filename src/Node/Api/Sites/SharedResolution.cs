@@ -9,17 +9,13 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// A write that resolves a conflict in a shared table: it replaces exactly the versions that the client has read.
 /// </summary>
-/// <param name="table">The table.</param>
-/// <param name="key">The row's key.</param>
 /// <param name="value">The new value; null to delete the row.</param>
 /// <param name="context">The token that identifies the versions which the client has read.</param>
 internal sealed class SharedResolution(string table, byte[] key, JsonElement? value, string context) : TableWrite(table)
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key);
 
-    /// <inheritdoc/>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var row = Array.Empty<byte>();
@@ -65,7 +61,6 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         );
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         // The request's condition has failed, and the transaction has read the row instead. Revision 0 means no row.

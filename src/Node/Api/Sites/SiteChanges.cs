@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Api;
 /// Serves one request of another site's link to this cluster: either the changes since a revision, or a page of a table
 /// for the initial copy or a comparison.
 /// </summary>
-/// <param name="request">The request.</param>
 /// <param name="name">The name of the requesting site.</param>
 /// <param name="id">Its id; 0 if not specified.</param>
 /// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
@@ -41,7 +40,6 @@ internal sealed class SiteChanges(
     private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
-    /// <param name="table">The table.</param>
     /// <param name="revision">The revision to read at.</param>
     /// <param name="after">The key after which the page starts.</param>
     /// <param name="isDigest">Whether to send only the hash, which is enough for a comparison.</param>

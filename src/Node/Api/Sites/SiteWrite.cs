@@ -11,7 +11,6 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 {
     private const int MaxSites = 8;
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -29,7 +28,6 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             : RegisterRemoteSite(localSite, existingSite, others.Length);
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written, ..] } done)

@@ -9,10 +9,8 @@ namespace RaftCluster.Node.Api;
 /// <see cref="TableAdmission"/> has blocked that. It blocks a table whose old rows could bring back deleted ones.
 /// </summary>
 /// <param name="site">This cluster's name, as the caller specified it.</param>
-/// <param name="table">The table.</param>
 internal sealed class TableJoin(string site, string table) : Write
 {
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -56,7 +54,6 @@ internal sealed class TableJoin(string site, string table) : Write
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -7,11 +7,9 @@ namespace RaftCluster.Node.Api;
 /// <summary>Reads a table's definition.</summary>
 internal sealed class TableLookup(string table) : Lookup
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Read) ?? RequestAccess.CheckTable(caller, table);
 
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var found = request.Node.Definitions.FindWithQuota(view, table, revision);
@@ -37,11 +35,9 @@ internal sealed class TableListing : Lookup
     /// <summary>The time as of which they are listed; null if the revision says that.</summary>
     public DateTimeOffset? At { get; init; }
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckRight(request, Right.Read);
 
-    /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         if (At is { } at)

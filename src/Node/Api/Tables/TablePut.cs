@@ -26,7 +26,6 @@ namespace RaftCluster.Node.Api;
 /// <see cref="DecideAsync"/> settles that first, because it may have to wait. <see cref="Prepare"/> then builds the
 /// transaction, and <see cref="Conclude"/> the response.
 /// </remarks>
-/// <param name="table">The table's name.</param>
 /// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
 internal sealed class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
@@ -134,7 +133,6 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     }
 
     /// <summary>Merges the caller's definition with that of the existing table, if there is one.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="existing">The table; null if it is new.</param>
     /// <param name="requested">The caller's definition, with the sharing that it inherits.</param>
     /// <param name="merged">The same, plus the values that older rows show in added columns.</param>
@@ -336,7 +334,6 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     private static byte FormatOf(TableDefinition definition) =>
         Math.Max(LeaderlessDefinition.FormatOf(definition.Leaderless), SitesDefinition.EntryFormatOf(definition));
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>The operation that adds to a number: <c>{"op":"add","key":"a","by":1}</c>.</summary>
 internal sealed class AddInput(OperationHead head, Operation.Add parsed) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
@@ -57,7 +56,6 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         return CheckSummand(table.Definition, column);
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var added = (OperationResult.Added)result;

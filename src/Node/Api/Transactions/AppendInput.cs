@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>The operation that appends to a value: <c>{"op":"append","key":"a","value":"…"}</c>.</summary>
 internal sealed class AppendInput(OperationHead head, Operation.Append parsed) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
@@ -31,7 +30,6 @@ internal sealed class AppendInput(OperationHead head, Operation.Append parsed) :
         return new(head, new Operation.Append(head.Table, key, value, contentType, maxLength));
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows) =>
         WriteVersion(json, revision, ((OperationResult.Written)result).Version);
 }

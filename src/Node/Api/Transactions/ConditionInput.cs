@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Api;
 /// bytewise with a JSON string, and numerically with a JSON number.
 /// </summary>
 /// <param name="Path">Its path in the request body, for errors.</param>
-/// <param name="Table">The table's name.</param>
 /// <param name="Key">The key of the row that it tests.</param>
 /// <param name="Bind">Builds the conditions to propose, once the table is known.</param>
 internal sealed record ConditionInput(string Path, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>The operation that deletes a range: <c>{"op":"deleteRange","prefix":"a/"}</c>.</summary>
 internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange parsed) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
@@ -23,7 +22,6 @@ internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange
         return new(head, new Operation.DeleteRange(head.Table, range.Start, range.End));
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows) =>
         json.WriteNumber("deleted", ((OperationResult.RangeDeleted)result).Count);
 }

@@ -7,14 +7,12 @@ namespace RaftCluster.Node.Api;
 /// <summary>The operation that reads a row: <c>{"op":"get","key":"a"}</c>.</summary>
 internal sealed class GetInput(OperationHead head, Operation.Get parsed) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static GetInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Get(head.Table, reader.RequiredKey(head.Table)));
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         json.WritePropertyName("row");

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Api;
 internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed, JsonElement value)
     : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members. Its value is filled in later, by <see cref="Bind"/>.</summary>
@@ -31,7 +30,6 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed
         return fault?.In("value");
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var patched = (OperationResult.Patched)result;

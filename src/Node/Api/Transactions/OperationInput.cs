@@ -76,8 +76,6 @@ internal abstract class OperationInput(OperationHead head)
     }
 
     /// <summary>Writes the JSON members that describe its result.</summary>
-    /// <param name="json">The writer.</param>
-    /// <param name="result">The result.</param>
     /// <param name="revision">The revision of its transaction.</param>
     /// <param name="rows">Writes the rows that it read.</param>
     public abstract void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows);
@@ -92,6 +90,5 @@ internal abstract class OperationInput(OperationHead head)
 /// <summary>The members that every operation has, and the node's limit on values.</summary>
 /// <param name="Form">Which operation it is.</param>
 /// <param name="Path">Its path in the request body, for errors.</param>
-/// <param name="Table">The table's name.</param>
 /// <param name="MaxValueLength">The maximum length of a value, in bytes.</param>
 internal readonly record struct OperationHead(OperationForm Form, string Path, string Table, int MaxValueLength);

@@ -16,13 +16,10 @@ namespace RaftCluster.Node.Api;
 /// </param>
 internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonElement? row) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
-    /// <inheritdoc/>
     public override bool GeneratesKey => parsed.Key.IsEmpty;
 
-    /// <inheritdoc/>
     public override LeaseChoice Lease => parsed.Lease;
 
     /// <summary>Parses the operation's members.</summary>
@@ -88,7 +85,6 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         return value.Length <= Head.MaxValueLength ? null : OpaqueValue.TooLong(Head.MaxValueLength);
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var written = (OperationResult.Written)result;

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>The operation that reads a range: <c>{"op":"range","prefix":"a/","limit":10}</c>.</summary>
 internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : OperationInput(head)
 {
-    /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
@@ -26,7 +25,6 @@ internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : O
         return new(head, new Operation.Range(head.Table, range.Start, range.End, limit, keys, count, order == "desc"));
     }
 
-    /// <inheritdoc/>
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
     {
         var ranged = (OperationResult.Ranged)result;

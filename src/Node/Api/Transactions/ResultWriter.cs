@@ -28,7 +28,6 @@ internal static class ResultWriter
         });
 
     /// <summary>Writes the members of the response.</summary>
-    /// <param name="json">The writer.</param>
     /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>

@@ -12,7 +12,6 @@ internal static class RowMembers
     /// <param name="name">
     /// The member. For <c>kv</c>, the same name with the suffix 64 may give the bytes as base64.
     /// </param>
-    /// <param name="table">The table.</param>
     /// <param name="mayBeEmpty">Whether it is a bound or a prefix, not a key.</param>
     /// <returns>Null when there is none.</returns>
     public static byte[]? Key(this ObjectReader reader, string name, string table, bool mayBeEmpty = false)

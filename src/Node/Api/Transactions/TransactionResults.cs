@@ -20,8 +20,6 @@ internal static class TransactionResults
         );
 
     /// <summary>The result as JSON.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="result">The transaction's result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ResponseRows Format(NodeServices node, Result.Transacted result, IRowReader? view)
     {

@@ -18,7 +18,6 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => DeletesRange(input);
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckTransaction(request, input);
 
@@ -40,7 +39,6 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         return earlier ?? new Decision(Proposal: null, Rejection: problem);
     }
 
-    /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -156,14 +154,12 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         return fault is null ? null : Rejections.OfInput(fault);
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         new Result.Transacted(
             input,
             outcome as Outcome.Transacted ?? throw new InvariantException($"no answer for {outcome}")
         );
 
-    /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => FieldOf(failed, input);
 
     /// <summary>The path of the failed operation in the request body; null when no operation failed.</summary>

@@ -105,7 +105,6 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _file?.Dispose();

@@ -15,8 +15,6 @@ namespace RaftCluster.Node.Core.Auditing;
 /// </summary>
 /// <param name="path">The file.</param>
 /// <param name="maxSize">The size in bytes at which the file is rotated.</param>
-/// <param name="node">The node.</param>
-/// <param name="time">The clock.</param>
 internal sealed class AuditLog(string path, long maxSize, string node, TimeProvider time) : IDisposable
 {
     /// <summary>The default name of the file, which is in the data folder.</summary>
@@ -43,7 +41,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         new(System.IO.Path.Combine(folder, FileName), NodeOptions.DefaultAuditSize, node, TimeProvider.System);
 
     /// <summary>Records that an action was requested.</summary>
-    /// <param name="action">The action.</param>
     /// <returns>The entry to pass to <see cref="EndAsync"/>.</returns>
     /// <exception cref="IOException">The line can't be written, so the action must not be started.</exception>
     /// <exception cref="UnauthorizedAccessException">
@@ -52,7 +49,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     public async ValueTask<AuditEntry> BeginAsync(AuditAction action)
     {
         var entry = NewEntry(action);
-        await WriteAsync("requested", entry, json => WriteAction(json, action)).ConfigureAwait(false);
+        await WriteAsync("requested", entry, json => WriteAction(json, action));
         return entry;
     }
 
@@ -94,7 +91,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <summary>Whether an exception says that a line can't be written.</summary>
     public static bool IsFailure(Exception failed) => failed is IOException or UnauthorizedAccessException;
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _file.Dispose();
@@ -140,7 +136,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         }
 
         line.Write("\n"u8);
-        await _writeLock.WaitAsync().ConfigureAwait(false);
+        await _writeLock.WaitAsync();
         try
         {
             _file.Write(line.WrittenSpan);
@@ -193,7 +189,6 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
 }
 
 /// <summary>An action whose start is recorded in the audit log.</summary>
-/// <param name="Action">The action.</param>
 /// <param name="Id">The id that links its two lines.</param>
 /// <param name="StartedAt">When it started, on the log's monotonic clock.</param>
 internal sealed record AuditEntry(AuditAction Action, string Id, long StartedAt);

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Core.Auditing;
 /// </summary>
 /// <param name="burst">How many events are allowed at once after an idle period.</param>
 /// <param name="interval">The time after which one more event is allowed.</param>
-/// <param name="time">The clock.</param>
 internal sealed class AuditRateLimiter(int burst, TimeSpan interval, TimeProvider time)
 {
     private readonly TokenBucket _bucket = new(rate: 1, interval, burst, time);

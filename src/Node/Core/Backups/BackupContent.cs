@@ -10,7 +10,6 @@ internal static class BackupContent
 {
     /// <summary>Writes a full backup.</summary>
     /// <param name="writer">The output.</param>
-    /// <param name="header">The backup's header.</param>
     /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
     /// <param name="token">Ends it early.</param>
     /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
@@ -23,20 +22,20 @@ internal static class BackupContent
         BackupReplicas? leaderlessRows = null
     )
     {
-        await writer.BeginAsync(header, token).ConfigureAwait(false);
+        await writer.BeginAsync(header, token);
 
         // The header may also list a file with the rows of tables without a leader, which is not in the checkpoint.
         foreach (var file in header.Files.Where(file => file.Name != ReplicasFile.Name))
         {
-            await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token).ConfigureAwait(false);
+            await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token);
         }
 
         if (leaderlessRows is not null)
         {
-            await leaderlessRows.WriteAsync(writer, token).ConfigureAwait(false);
+            await leaderlessRows.WriteAsync(writer, token);
         }
 
-        return await writer.EndAsync(token).ConfigureAwait(false);
+        return await writer.EndAsync(token);
     }
 
     /// <summary>Writes an increment.</summary>
@@ -54,35 +53,34 @@ internal static class BackupContent
         BackupReplicas? leaderlessRows = null
     )
     {
-        await writer.BeginAsync(header, token).ConfigureAwait(false);
+        await writer.BeginAsync(header, token);
         var encoder = new IncrementEncoder();
-        var baseTime = await WriteTransactionsAsync(writer, encoder, view, header.Since!.Value, token)
-            .ConfigureAwait(false);
+        var baseTime = await WriteTransactionsAsync(writer, encoder, view, header.Since!.Value, token);
 
         // The change log lacks the outcomes of idempotency keys, and the progress of subscriptions. Every outcome that
         // the base backup lacks has the time of the base revision, or a later one.
         foreach (var outcome in view.OutcomesStoredSince(baseTime))
         {
             encoder.Add(outcome);
-            await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+            await WriteFullPiecesAsync(writer, encoder, token);
         }
 
-        await WriteSubscriptionProgressAsync(writer, encoder, view, token).ConfigureAwait(false);
+        await WriteSubscriptionProgressAsync(writer, encoder, view, token);
 
         // The last record names the oldest outcome, so that a restore discards those before it.
         encoder.End(OldestOutcome(view));
-        await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+        await WriteFullPiecesAsync(writer, encoder, token);
         while (encoder.TryTakeLast(out var piece))
         {
-            await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
+            await writer.WritePieceAsync(piece, token);
         }
 
         if (leaderlessRows is not null)
         {
-            await leaderlessRows.WriteAsync(writer, token).ConfigureAwait(false);
+            await leaderlessRows.WriteAsync(writer, token);
         }
 
-        return await writer.EndAsync(token).ConfigureAwait(false);
+        return await writer.EndAsync(token);
     }
 
     /// <summary>Writes the transactions after a base revision, each with its changes.</summary>
@@ -123,7 +121,7 @@ internal static class BackupContent
                     encoder.Add(changes.Kind, changes.Table, changes.Key, changes.ReadAfter());
                 }
 
-                await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+                await WriteFullPiecesAsync(writer, encoder, token);
             }
         }
 
@@ -144,7 +142,7 @@ internal static class BackupContent
                 if (view.ProgressOf(System.Text.Encoding.UTF8.GetString(row.Key.Span), part) is { } record)
                 {
                     encoder.Add(row.Key.Span, part, record.ToArray());
-                    await WriteFullPiecesAsync(writer, encoder, token).ConfigureAwait(false);
+                    await WriteFullPiecesAsync(writer, encoder, token);
                 }
             }
         }
@@ -169,7 +167,7 @@ internal static class BackupContent
     {
         while (encoder.TryTake(out var piece))
         {
-            await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
+            await writer.WritePieceAsync(piece, token);
         }
     }
 }

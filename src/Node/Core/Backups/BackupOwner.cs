@@ -1,10 +1,6 @@
 namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>Identifies the backups of one node in one history.</summary>
-/// <param name="Cluster">The cluster's name.</param>
-/// <param name="ClusterId">The cluster's id.</param>
-/// <param name="Epoch">The history's epoch.</param>
-/// <param name="Node">The node.</param>
 internal sealed record BackupOwner(string Cluster, string ClusterId, int Epoch, string Node)
 {
     /// <summary>The prefix of their file names.</summary>

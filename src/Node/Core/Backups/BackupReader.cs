@@ -186,7 +186,6 @@ internal sealed class BackupReader : IDisposable
     /// <summary>Creates the error for damage at an offset.</summary>
     public BackupException DamageError(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _leaderlessTarget?.Dispose();

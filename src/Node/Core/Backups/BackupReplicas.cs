@@ -9,9 +9,7 @@ internal readonly record struct LeaderlessBackupOptions(bool IsLocal = false, bo
 /// The part of a backup that has the rows of tables without a leader. They are normally streamed in pieces, and the
 /// header lists their tables. The older format 2 has them as one more file, whose length the header must state.
 /// </summary>
-/// <param name="rows">The rows.</param>
 /// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
-/// <param name="time">The clock.</param>
 internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file, TimeProvider time) : IDisposable
 {
     /// <summary>Returns the header with this part added.</summary>
@@ -31,15 +29,14 @@ internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file, Time
     {
         if (file is not null)
         {
-            await writer.WriteFileAsync(file.File, file.Path, token).ConfigureAwait(false);
+            await writer.WriteFileAsync(file.File, file.Path, token);
             return;
         }
 
         // The rows come from the live replicas, minutes after the time in the header if the upload is slow.
-        await writer.WriteLeaderlessRowsAsync(rows, token).ConfigureAwait(false);
-        await writer.WriteLeaderlessTimeAsync(time.GetUtcNow(), token).ConfigureAwait(false);
+        await writer.WriteLeaderlessRowsAsync(rows, token);
+        await writer.WriteLeaderlessTimeAsync(time.GetUtcNow(), token);
     }
 
-    /// <inheritdoc/>
     public void Dispose() => file?.Dispose();
 }

@@ -90,7 +90,6 @@ public sealed class BackupSource(
     /// <summary>Releases a backup slot.</summary>
     public void Leave() => _slots.Release();
 
-    /// <inheritdoc/>
     public void Dispose() => _slots.Dispose();
 
     /// <summary>Changes the status atomically, because two tasks contribute to it.</summary>
@@ -131,7 +130,6 @@ public sealed class BackupSource(
         ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
-    /// <param name="token">Cancels it.</param>
     /// <param name="replicaOptions">How the rows of tables without a leader are gathered.</param>
     /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
@@ -142,12 +140,12 @@ public sealed class BackupSource(
     )
     {
         caughtUpAt ??= time.GetUtcNow();
-        var copy = await snapshots.TakeCopyAsync(token).ConfigureAwait(false);
+        var copy = await snapshots.TakeCopyAsync(token);
         var createdAt = TimeOf(copy.Position, caughtUpAt);
         BackupReplicas? leaderlessRows = null;
         try
         {
-            leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions).ConfigureAwait(false);
+            leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
             var header = Header(BackupHeader.Full, createdAt)
                 .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
@@ -255,13 +253,13 @@ public sealed class BackupSource(
             return null;
         }
 
-        var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token).ConfigureAwait(false);
+        var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
         if (rows is null)
         {
             return null;
         }
 
-        var file = replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null;
+        var file = replicaOptions.AsFile ? await rows.SaveAsync(token) : null;
         return new BackupReplicas(rows, file, time);
     }
 
@@ -317,7 +315,6 @@ public sealed class BackupSource(
 }
 
 /// <summary>Why an increment since a revision is not possible.</summary>
-/// <param name="Revision">The node's revision.</param>
 /// <param name="Oldest">
 /// The oldest possible base revision, if the requested one was compacted; null if the requested one is in the future.
 /// </param>

@@ -43,8 +43,8 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), header.Format);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), json.Length);
         json.CopyTo(bytes, BackupFormat.FixedBytes);
-        await WriteAsync(bytes, token).ConfigureAwait(false);
-        await WriteAsync(_totalHash.GetCurrentHash(), token).ConfigureAwait(false);
+        await WriteAsync(bytes, token);
+        await WriteAsync(_totalHash.GetCurrentHash(), token);
     }
 
     /// <summary>Writes a file of the store.</summary>
@@ -58,24 +58,22 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         head[1] = (byte)name.Length;
         name.CopyTo(head, 2);
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(2 + name.Length), file.Length);
-        await WriteAsync(head, token).ConfigureAwait(false);
+        await WriteAsync(head, token);
         using var handle = File.OpenHandle(path);
         for (var at = 0L; at < file.Length; )
         {
             var length = (int)Math.Min(ChunkBytes, file.Length - at);
-            var read = await RandomAccess
-                .ReadAsync(handle, _chunk.AsMemory(0, length), at, token)
-                .ConfigureAwait(false);
+            var read = await RandomAccess.ReadAsync(handle, _chunk.AsMemory(0, length), at, token);
             if (read == 0)
             {
                 throw new IOException($"{path} ends at byte {at}, before its length of {file.Length}");
             }
 
-            await WritePartBytesAsync(_chunk.AsMemory(0, read), token).ConfigureAwait(false);
+            await WritePartBytesAsync(_chunk.AsMemory(0, read), token);
             at += read;
         }
 
-        await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);
+        await WriteAsync(_partHash.GetHashAndReset(), token);
     }
 
     /// <summary>Writes a piece of an increment's content. That of a segment is compressed if it gets shorter.</summary>
@@ -87,12 +85,12 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
             var packed = buffer.Memory[..piece.Length];
             if (BrotliEncoder.TryCompress(piece.Span, packed.Span, out var length, BrotliQuality, BrotliWindowBits))
             {
-                await WritePieceAsync(BackupFormat.CompressedPiece, packed[..length], token).ConfigureAwait(false);
+                await WritePieceAsync(BackupFormat.CompressedPiece, packed[..length], token);
                 return;
             }
         }
 
-        await WritePieceAsync(BackupFormat.Piece, piece, token).ConfigureAwait(false);
+        await WritePieceAsync(BackupFormat.Piece, piece, token);
     }
 
     /// <summary>
@@ -100,12 +98,12 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// </summary>
     public async ValueTask WriteLeaderlessRowsAsync(IReplicaRows rows, CancellationToken token)
     {
-        await foreach (var page in rows.ReadAsync(token).ConfigureAwait(false))
+        await foreach (var page in rows.ReadAsync(token))
         {
             for (var at = 0; at < Math.Max(1, page.Length); at += BackupFormat.PieceBytes)
             {
                 var piece = page.Slice(at, Math.Min(BackupFormat.PieceBytes, page.Length - at));
-                await WritePieceAsync(BackupFormat.LeaderlessPiece, piece, token).ConfigureAwait(false);
+                await WritePieceAsync(BackupFormat.LeaderlessPiece, piece, token);
             }
         }
     }
@@ -117,7 +115,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         {
             var bytes = new byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(bytes, UnixTime.ToMicroseconds(time));
-            await WritePieceAsync(BackupFormat.LeaderlessTime, bytes, token).ConfigureAwait(false);
+            await WritePieceAsync(BackupFormat.LeaderlessTime, bytes, token);
         }
     }
 
@@ -126,27 +124,25 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         var head = new byte[1 + sizeof(int)];
         head[0] = kind;
         BinaryPrimitives.WriteInt32LittleEndian(head.AsSpan(1), piece.Length);
-        await WriteAsync(head, token).ConfigureAwait(false);
+        await WriteAsync(head, token);
         for (var at = 0; at < piece.Length; at += ChunkBytes)
         {
-            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token)
-                .ConfigureAwait(false);
+            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token);
         }
 
-        await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);
+        await WriteAsync(_partHash.GetHashAndReset(), token);
     }
 
     /// <summary>Ends the backup.</summary>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public async ValueTask<byte[]> EndAsync(CancellationToken token)
     {
-        await WriteAsync(new byte[] { BackupFormat.End }, token).ConfigureAwait(false);
-        await WriteAsync(_totalHash.GetCurrentHash(), token).ConfigureAwait(false);
-        await target.FlushAsync(token).ConfigureAwait(false);
+        await WriteAsync(new byte[] { BackupFormat.End }, token);
+        await WriteAsync(_totalHash.GetCurrentHash(), token);
+        await target.FlushAsync(token);
         return _totalHash.GetHashAndReset();
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _totalHash.Dispose();
@@ -157,16 +153,16 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     {
         if (rate is not null)
         {
-            await rate.TakeAsync(bytes.Length, token).ConfigureAwait(false);
+            await rate.TakeAsync(bytes.Length, token);
         }
 
         _partHash.AppendData(bytes.Span);
-        await WriteAsync(bytes, token).ConfigureAwait(false);
+        await WriteAsync(bytes, token);
     }
 
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken token)
     {
-        await target.WriteAsync(bytes, token).ConfigureAwait(false);
+        await target.WriteAsync(bytes, token);
         _totalHash.AppendData(bytes.Span);
         Written += bytes.Length;
     }

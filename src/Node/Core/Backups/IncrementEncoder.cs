@@ -59,8 +59,6 @@ internal sealed class IncrementEncoder
 
     /// <summary>Adds a change of the transaction.</summary>
     /// <param name="operation">What it did.</param>
-    /// <param name="table">The row's table.</param>
-    /// <param name="key">The row's key.</param>
     /// <param name="after">The row afterwards; null when it was removed.</param>
     public void Add(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, Row? after)
     {

@@ -31,11 +31,10 @@ internal sealed class PreparedBackup(
     {
         using var writer = new BackupWriter(target, rate);
         _writer = writer;
-        var hash = await write(writer, token).ConfigureAwait(false);
+        var hash = await write(writer, token);
         return (writer.Written, hash);
     }
 
-    /// <inheritdoc/>
     public void Dispose() => resources.Dispose();
 
     /// <summary>

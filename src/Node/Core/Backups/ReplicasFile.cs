@@ -21,6 +21,5 @@ internal sealed record ReplicasFile(string Path, long Length) : IDisposable
     /// <summary>The file's entry in the backup's header.</summary>
     public BackupFile File => new(Name, Length);
 
-    /// <inheritdoc/>
     public void Dispose() => System.IO.File.Delete(Path);
 }

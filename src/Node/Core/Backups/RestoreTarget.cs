@@ -15,7 +15,6 @@ internal readonly record struct RestoreTarget(long? Revision = null, DateTimeOff
     /// <summary>Whether a backup ends after the target.</summary>
     public bool Excludes(BackupHeader header) => Excludes(header.Revision, header.Time);
 
-    /// <inheritdoc/>
     public override string ToString() =>
         this switch
         {

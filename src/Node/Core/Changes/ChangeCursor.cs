@@ -141,7 +141,6 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Ends the wait. Safe from any thread.</summary>
     public void Wake() => _subscriber.Wake();
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         LeaveHub();

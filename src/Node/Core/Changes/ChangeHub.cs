@@ -56,7 +56,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <param name="consensus">Signals when more is applied.</param>
     /// <param name="store">The rows and the change log.</param>
     /// <param name="limits">The limits for readers.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="cursorSuffix">The suffix of a revision in a cursor, which identifies the history.</param>
     public ChangeHub(
         IConsensus consensus,
@@ -179,7 +178,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         Stop();

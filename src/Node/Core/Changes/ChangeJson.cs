@@ -93,7 +93,6 @@ internal sealed class ChangeJson : IDisposable
         End();
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     /// <summary>

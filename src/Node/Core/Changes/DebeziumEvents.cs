@@ -35,16 +35,12 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     // Some changes of a transaction are written, and there is no memory for the next one.
     private bool _isInterrupted;
 
-    /// <inheritdoc/>
     public bool IsInsideTransaction => _held is not null || _isInterrupted;
 
-    /// <inheritdoc/>
     public bool LacksMemory => _output.LacksMemory;
 
-    /// <inheritdoc/>
     public bool IsFull => _output.Written >= _sliceEnd;
 
-    /// <inheritdoc/>
     public void Begin(IFeedOutput output)
     {
         _output = output;
@@ -88,10 +84,8 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         }
     }
 
-    /// <inheritdoc/>
     public void EndTransaction() => WriteHeld(isLast: true);
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     private bool Includes(ReadOnlySpan<byte> table) => filter.Table is not null || table is not [(byte)'$', ..];

@@ -7,7 +7,6 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>Writes changes in Debezium's envelope, as its JSON converter does without schemas.</summary>
-/// <param name="cluster">The cluster's name.</param>
 /// <param name="hasKeyColumn">Whether the rows of all tables get their key as a column. Those of kv always do.</param>
 internal sealed class DebeziumJson(string cluster, bool hasKeyColumn)
 {

@@ -82,7 +82,6 @@ internal sealed class DroppedHistory : IDisposable
         return newest;
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _hub.Store.DroppingHistory = null;

@@ -12,7 +12,6 @@ internal static class EventFrames
     private const int MaxLength = 96;
 
     /// <summary>Writes what comes before the data.</summary>
-    /// <param name="output">The output.</param>
     /// <param name="revision">The event's id; 0 for an event from which a reader can't resume.</param>
     /// <param name="mark">
     /// Follows the revision in the id, and identifies the cluster's history. A restore starts a new history that reuses

@@ -119,7 +119,6 @@ internal sealed class Feed : IDisposable
     /// <summary>
     /// Writes a slice of the initial rows or of the events, and returns what the caller must do next.
     /// </summary>
-    /// <param name="output">The output.</param>
     /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IFeedOutput output, CancellationToken cancellation)
     {
@@ -133,7 +132,6 @@ internal sealed class Feed : IDisposable
     /// <summary>Ends the wait. Safe from any thread.</summary>
     public void Wake() => _cursor.Wake();
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _hub.Remove(this);

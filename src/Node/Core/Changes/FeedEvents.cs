@@ -27,10 +27,8 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     /// <summary>Whether an event is partly written.</summary>
     public bool IsInsideTransaction => _open is not null;
 
-    /// <inheritdoc/>
     public bool IsFull => _output.Written >= _end;
 
-    /// <inheritdoc/>
     public bool LacksMemory => _output.LacksMemory;
 
     /// <summary>Begins a slice.</summary>
@@ -71,7 +69,6 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
         return _output.Written < _end + SliceBytes;
     }
 
-    /// <inheritdoc/>
     public void EndTransaction()
     {
         if (_open is not null)
@@ -82,6 +79,5 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _json?.Dispose();
 }

@@ -55,7 +55,6 @@ internal sealed class RecentEvents(long maxBytes)
     }
 
     /// <summary>Finds a revision that was added.</summary>
-    /// <param name="revision">The revision.</param>
     /// <param name="rendered">Its event; null when none of the readers at that time wanted anything of it.</param>
     /// <returns>Whether it is still in the buffer.</returns>
     public bool TryGet(long revision, out RenderedEvent? rendered)

@@ -170,7 +170,6 @@ internal sealed class RenderedEvent
             );
         }
 
-        /// <inheritdoc/>
         public void Dispose() => _json.Dispose();
 
         private void Add(IChangeIterator iterator)

@@ -2,8 +2,6 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>The last of a feed's initial rows that its reader has received.</summary>
 /// <param name="Revision">The revision of all those rows.</param>
-/// <param name="Table">The row's table.</param>
-/// <param name="Key">The row's key.</param>
 internal sealed record SnapshotPosition(long Revision, string Table, ReadOnlyMemory<byte> Key)
 {
     /// <summary>Whether all rows of a table come earlier. Tables are ordered by length, and then by name.</summary>

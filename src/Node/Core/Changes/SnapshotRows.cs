@@ -60,7 +60,6 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     }
 
     /// <summary>Writes a slice.</summary>
-    /// <param name="output">The output.</param>
     /// <param name="view">The view to read in.</param>
     /// <param name="maxBytes">About how many bytes may be written.</param>
     /// <returns>Whether it was the last.</returns>
@@ -98,7 +97,6 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
         return true;
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     /// <summary>The smallest key that sorts after a key: the same bytes and a zero.</summary>

@@ -25,7 +25,6 @@ public sealed class FreshnessRefresher : IAsyncDisposable
             _stop.Token
         );
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();

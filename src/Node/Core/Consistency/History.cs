@@ -1,7 +1,6 @@
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>Identifies a history. Revisions are comparable only within one.</summary>
-/// <param name="ClusterId">The cluster.</param>
 /// <param name="Epoch">1, and one more for each backup restored.</param>
 public readonly record struct History(ulong ClusterId, int Epoch)
 {

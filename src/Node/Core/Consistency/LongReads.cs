@@ -68,7 +68,6 @@ internal sealed class LongReads : IDisposable
         _ = ThreadPool.UnsafeQueueUserWorkItem(static next => next(), read, preferLocal: false);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_gate)

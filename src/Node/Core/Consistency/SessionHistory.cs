@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Consistency;
 /// <param name="cluster">The cluster's id and epoch.</param>
 /// <param name="consensus">Provides the random number that the cluster drew.</param>
 /// <param name="store">Provides the timelines.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs clients of another history.</param>
 /// <remarks>
 /// The mark is 30 bits of the origin, the random number that the cluster drew at its creation. For example, cluster A
@@ -58,7 +57,6 @@ internal sealed partial class SessionHistory(
     public History Current => HistoryOf(consensus.SessionOrigin ?? 0);
 
     /// <summary>The token of a session that has seen a revision.</summary>
-    /// <param name="revision">The revision.</param>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
     public SessionToken At(long revision, long term = 0)
     {
@@ -74,7 +72,6 @@ internal sealed partial class SessionHistory(
     public string? Check(SessionToken token) => CheckCluster(token) ?? Check(token.Position, isCaughtUp: false);
 
     /// <summary>Checks a position that a client has sent.</summary>
-    /// <param name="position">The position.</param>
     /// <param name="isCaughtUp">Whether this node has passed a read barrier since the request arrived.</param>
     /// <returns>The error, as text to follow the field's name; null when it may belong to this history.</returns>
     public string? Check(TimelinePosition position, bool isCaughtUp)

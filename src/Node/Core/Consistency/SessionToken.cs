@@ -97,7 +97,6 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         return true;
     }
 
-    /// <inheritdoc/>
     public override string ToString() => ToText(Format);
 
     /// <summary>

@@ -53,13 +53,13 @@ internal static class WhileLeading
             try
             {
                 // This returns when the node loses or gains leadership, with the new value for "term".
-                term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
+                term = await cluster.WaitForLedTermAsync(term, stop);
             }
             finally
             {
                 // Wait for the work to end, so that it never overlaps with that of the next term.
-                await leadershipEnded.CancelAsync().ConfigureAwait(false);
-                await serving.ConfigureAwait(false);
+                await leadershipEnded.CancelAsync();
+                await serving;
             }
         }
     }
@@ -73,7 +73,7 @@ internal static class WhileLeading
     {
         try
         {
-            await serve(term, leadershipEnded).ConfigureAwait(false);
+            await serve(term, leadershipEnded);
         }
         catch (StorageException failed)
         {

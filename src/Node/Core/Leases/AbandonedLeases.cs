@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one.
 /// </summary>
 /// <param name="consensus">Proposes the ends.</param>
-/// <param name="time">The clock.</param>
 internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
 {
     private const int MaxPerTransaction = 1000;
@@ -56,7 +55,7 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
         {
             // The term 0 makes this a revocation, which applies in any Raft term. An expiry names its leader's term.
             var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. some], Term: 0)));
-            await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+            await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token);
         }
     }
 

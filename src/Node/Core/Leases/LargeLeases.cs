@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// many keys if it was filled on nodes with more memory, or under release 0.2.0, which did not limit them.
 /// </summary>
 /// <param name="consensus">Proposes the steps.</param>
-/// <param name="store">The rows.</param>
 /// <param name="budget">The memory for the keys of one revision.</param>
 /// <remarks>
 /// Ending a lease deletes all its rows in one log entry. A step is an earlier entry that deletes only some of them. One
@@ -53,7 +52,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(key: null, Fences.AsSpan(), entry);
-            var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation).ConfigureAwait(false);
+            var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation);
             switch (response)
             {
                 case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } }:

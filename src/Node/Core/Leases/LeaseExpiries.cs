@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>A lease that has expired.</summary>
-/// <param name="Id">Its id.</param>
 /// <param name="Created">
 /// The revision that created it. It is needed because a client may reuse the id of a lease that has ended.
 /// </param>

@@ -72,8 +72,8 @@ public sealed partial class LeaseService
     {
         while (true)
         {
-            _ = await tenure.Recounts.Reader.ReadAsync(tenure.Cancellation).ConfigureAwait(false);
-            await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
+            _ = await tenure.Recounts.Reader.ReadAsync(tenure.Cancellation);
+            await ApplyDeadlinesAsync(tenure);
         }
     }
 
@@ -87,7 +87,7 @@ public sealed partial class LeaseService
         // First wait until this node has applied all committed entries. Otherwise it could read a deadline that a
         // keep-alive under the former leader has since extended, or miss rows that a restart has yet to replay. The
         // wait returns this same tenure only if it has succeeded and the tenure was still current.
-        if (await WaitForReadIndexAsync(tenure.Cancellation).ConfigureAwait(false) != tenure)
+        if (await WaitForReadIndexAsync(tenure.Cancellation) != tenure)
         {
             return;
         }

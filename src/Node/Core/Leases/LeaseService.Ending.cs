@@ -16,13 +16,13 @@ public sealed partial class LeaseService
     {
         while (true)
         {
-            await tenure.WaitForDueAsync().ConfigureAwait(false);
+            await tenure.WaitForDueAsync();
             while (TakeDue(tenure) is { Count: > 0 } due)
             {
                 List<List<DueLease>> batches = due.Count == 1 ? [due] : GroupByMemory(due);
                 foreach (var batch in batches)
                 {
-                    await EndAsync(tenure, batch).ConfigureAwait(false);
+                    await EndAsync(tenure, batch);
                 }
             }
         }
@@ -34,7 +34,7 @@ public sealed partial class LeaseService
     /// </summary>
     private async Task EndPostponedAsync(Tenure tenure)
     {
-        await foreach (var lease in tenure.Postponed.Reader.ReadAllAsync(tenure.Cancellation).ConfigureAwait(false))
+        await foreach (var lease in tenure.Postponed.Reader.ReadAllAsync(tenure.Cancellation))
         {
             var steps = new LargeLeases(_consensus, _store, Budget);
 
@@ -43,7 +43,7 @@ public sealed partial class LeaseService
             var maxCost = long.MaxValue;
             while (IsEnding(tenure, lease))
             {
-                var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
+                var response = await TryEndAsync(tenure, [lease], steps, maxCost);
                 if (response is Proposal.NoSpace { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
                 {
                     // The rejection says how much one entry may cost on the disk. Use half of that, because each step
@@ -54,7 +54,7 @@ public sealed partial class LeaseService
                 {
                     // No smaller limit was named. Pause, and start again without one.
                     maxCost = long.MaxValue;
-                    await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
+                    await Task.Delay(Pause, _time, tenure.Cancellation);
                 }
             }
         }
@@ -116,7 +116,7 @@ public sealed partial class LeaseService
         var steps = new LargeLeases(_consensus, _store, Budget);
         while (leases.Count > 0)
         {
-            switch (await TryEndAsync(tenure, leases, steps, maxCost: long.MaxValue).ConfigureAwait(false))
+            switch (await TryEndAsync(tenure, leases, steps, maxCost: long.MaxValue))
             {
                 case Proposal.Done:
                     return;
@@ -126,7 +126,7 @@ public sealed partial class LeaseService
                     return;
                 // Together they need too much disk space, so end each half separately.
                 case Proposal.NoSpace:
-                    await EndAsync(tenure, leases[..(leases.Count / 2)]).ConfigureAwait(false);
+                    await EndAsync(tenure, leases[..(leases.Count / 2)]);
                     leases = leases[(leases.Count / 2)..];
                     break;
                 case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew:
@@ -141,7 +141,7 @@ public sealed partial class LeaseService
                 default:
                     // The outcome is unknown, and the end may still commit, so the leases must not be kept alive. Retry
                     // for those that have not ended meanwhile.
-                    await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
+                    await Task.Delay(Pause, _time, tenure.Cancellation);
                     lock (_gate)
                     {
                         leases.RemoveAll(lease => !tenure.Expiries.IsEnding(lease));
@@ -154,7 +154,6 @@ public sealed partial class LeaseService
 
     /// <summary>Makes one attempt to end leases. A single lease that is too large first loses rows in steps.</summary>
     /// <param name="tenure">This term's state.</param>
-    /// <param name="leases">The leases.</param>
     /// <param name="steps">Removes the rows of a single lease that is too large.</param>
     /// <param name="maxCost">The <see cref="EntryCost"/> above which a lease is too large.</param>
     private async Task<Proposal> TryEndAsync(Tenure tenure, List<DueLease> leases, LargeLeases steps, long maxCost)
@@ -164,10 +163,9 @@ public sealed partial class LeaseService
         var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
         // TrimAsync returns null once the lease is small enough to end, and otherwise the result of the failed step.
         var trimFailure = leases is [var alone]
-            ? await steps.TrimAsync(alone.Id, tenure.Term, attempt.Token, maxCost).ConfigureAwait(false)
+            ? await steps.TrimAsync(alone.Id, tenure.Term, attempt.Token, maxCost)
             : null;
-        var response =
-            trimFailure ?? await _consensus.ProposeAsync(end, Durability.Quorum, attempt.Token).ConfigureAwait(false);
+        var response = trimFailure ?? await _consensus.ProposeAsync(end, Durability.Quorum, attempt.Token);
         if (response is Proposal.Done)
         {
             lock (_gate)

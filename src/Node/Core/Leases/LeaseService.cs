@@ -44,7 +44,6 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private Task _running = Task.CompletedTask;
 
     /// <summary>Creates the service, which does nothing before <see cref="Start"/>.</summary>
-    /// <param name="consensus">The node's consensus.</param>
     /// <param name="store">The rows; the caller sets this service as their listener.</param>
     /// <param name="time">The clock. Leases use its monotonic timestamps; only shared rows use the time of day.</param>
     /// <param name="fail">
@@ -95,13 +94,13 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     public async ValueTask<LeaseResponse> KeepAliveAsync(long id, CancellationToken cancellation) =>
-        (await KeepAliveAsync([id], cancellation).ConfigureAwait(false))[0];
+        (await KeepAliveAsync([id], cancellation))[0];
 
     /// <summary>Renews several leases with one confirmation, and returns a response for each.</summary>
     public async ValueTask<LeaseResponse[]> KeepAliveAsync(long[] ids, CancellationToken cancellation)
     {
         var from = Now;
-        var tenure = await WaitForReadIndexAsync(cancellation).ConfigureAwait(false);
+        var tenure = await WaitForReadIndexAsync(cancellation);
         lock (_gate)
         {
             return Array.ConvertAll(ids, Renew);
@@ -123,7 +122,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     public async ValueTask<LeaseResponse> GetAsync(long id, CancellationToken cancellation)
     {
-        if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        if (await WaitForReadIndexAsync(cancellation) is not { } tenure)
         {
             return new LeaseResponse.NotLeader();
         }
@@ -141,7 +140,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <returns>Null when this node does not lead, or the lease is gone or being ended.</returns>
     public async ValueTask<IDisposable?> HoldAsync(long id, CancellationToken cancellation)
     {
-        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        if (await LoadedAsync(cancellation) is not { } tenure)
         {
             return null;
         }
@@ -154,7 +153,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     /// <summary>Whether this node leads and has loaded the leases. A new leader first waits until it has.</summary>
     public async ValueTask<bool> LeadsAsync(CancellationToken cancellation) =>
-        await LoadedAsync(cancellation).ConfigureAwait(false) is not null;
+        await LoadedAsync(cancellation) is not null;
 
     /// <summary>
     /// Completes when a lease has ended or this node's leadership has; at once when it is not there or this node does
@@ -193,12 +192,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </remarks>
     public void Reset() => SetTenure(null);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
-        await _timer.DisposeAsync().ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
+        await _timer.DisposeAsync();
         _stopping.Dispose();
     }
 
@@ -210,7 +208,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         try
         {
             // Loading reads all leases, so it runs on the thread pool.
-            await Task.Run(() => ServeAsync(tenure), CancellationToken.None).ConfigureAwait(false);
+            await Task.Run(() => ServeAsync(tenure), CancellationToken.None);
         }
         finally
         {
@@ -227,16 +225,15 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
             // Load has given each lease its full TTL. But shared rows must expire at all sites alike, so shorten their
             // leases to the replicated deadlines.
-            await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
+            await ApplyDeadlinesAsync(tenure);
 
             // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
-            await WaitForSiteId(tenure.Cancellation).ConfigureAwait(false);
+            await WaitForSiteId(tenure.Cancellation);
 
             // Three loops run until the tenure ends. They end expired leases, end those that had to wait for disk
             // space, and apply the deadlines again when the cluster's time jumps forward. The second await rethrows the
             // failure of the loop that ended first.
-            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure))
-                .ConfigureAwait(false);
+            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure));
         }
         catch (OperationCanceledException) when (tenure.HasEnded)
         {
@@ -271,7 +268,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
     {
-        if (await LoadedAsync(cancellation).ConfigureAwait(false) is not { } tenure)
+        if (await LoadedAsync(cancellation) is not { } tenure)
         {
             return null;
         }
@@ -284,7 +281,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 #endif
         try
         {
-            return await ReadBarrier.WaitAsync(_consensus, cancellation).ConfigureAwait(false) is null ? null : tenure;
+            return await ReadBarrier.WaitAsync(_consensus, cancellation) is null ? null : tenure;
         }
         catch (OperationCanceledException)
         {
@@ -308,7 +305,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         {
             if (tenure is not null)
             {
-                await tenure.Loaded.WaitAsync(cancellation).ConfigureAwait(false);
+                await tenure.Loaded.WaitAsync(cancellation);
             }
 
             return tenure is { HasEnded: false } ? tenure : null;

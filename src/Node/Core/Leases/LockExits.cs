@@ -29,7 +29,6 @@ public abstract record LockExit
 /// one costs the square of their number. Waiters that leave during a removal are therefore batched into the next one.
 /// </summary>
 /// <param name="consensus">Proposes the removals.</param>
-/// <param name="store">The rows.</param>
 public sealed class LockExits(IProposer consensus, IStateMachine store)
 {
     /// <summary>
@@ -49,7 +48,6 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
-    /// <param name="name">The lock's name.</param>
     /// <param name="owner">The waiter.</param>
     /// <param name="cancellation">Cancels the removal.</param>
     public async ValueTask<LockExit> LeaveAsync(string name, string owner, CancellationToken cancellation)
@@ -72,7 +70,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             BackgroundTasks.StartJob("lock exits", () => RunAsync(name), failed: () => FailPending(name));
         }
 
-        return await leaver.Task.ConfigureAwait(false);
+        return await leaver.Task;
     }
 
     /// <summary>The job of one lock: removes batch after batch, until no waiter wants to leave.</summary>
@@ -84,9 +82,10 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             {
                 // The batch uses the last leaver's cancellation token. All arrived at about the same time, so their
                 // time limits are about the same.
-                await BackgroundTasks
-                    .RunJobAsync("lock exit", () => RemoveBatchAsync(name, leavers, leavers[^1].Cancellation))
-                    .ConfigureAwait(false);
+                await BackgroundTasks.RunJobAsync(
+                    "lock exit",
+                    () => RemoveBatchAsync(name, leavers, leavers[^1].Cancellation)
+                );
             }
             finally
             {
@@ -134,7 +133,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     {
         for (var tries = 0; tries < MaxTries; tries++)
         {
-            if (await TryTogetherAsync(name, leavers, cancellation).ConfigureAwait(false))
+            if (await TryTogetherAsync(name, leavers, cancellation))
             {
                 return;
             }
@@ -143,7 +142,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         foreach (var chunk in leavers.Chunk(MaxOneByOne))
         {
             var leave = Transaction.Of([.. chunk.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
-            if (await ProposeAsync(leave, cancellation).ConfigureAwait(false) is not { } done)
+            if (await ProposeAsync(leave, cancellation) is not { } done)
             {
                 return; // The caller reports the outcome of the remaining leavers as unknown.
             }
@@ -193,7 +192,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             Term: 0
         );
         var endIfUnchanged = new Transaction(Requires: [], If: [rowIsUnchanged], Then: [end], Else: []);
-        if (await ProposeAsync(endIfUnchanged, cancellation).ConfigureAwait(false) is not { } done)
+        if (await ProposeAsync(endIfUnchanged, cancellation) is not { } done)
         {
             return true; // The caller reports their outcome as unknown.
         }
@@ -219,9 +218,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     /// Proposes a transaction. Returns null if it was rejected, has failed, or its outcome is unknown.
     /// </summary>
     private async Task<Outcome.Transacted?> ProposeAsync(Transaction transaction, CancellationToken cancellation) =>
-        await consensus
-            .ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation)
-            .ConfigureAwait(false)
+        await consensus.ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation)
             is Proposal.Done { Outcome: Outcome.Transacted done }
             ? done
             : null;

@@ -31,7 +31,6 @@ public abstract record LockWaitResult
 /// leader. Each request waits for the lease of the waiter before it to end, so a release wakes one request and not all.
 /// </summary>
 /// <param name="leases">Tracks the leases, and keeps a waiter's lease alive.</param>
-/// <param name="store">The rows.</param>
 public sealed class LockQueue(LeaseService leases, IStateMachine store)
 {
     /// <summary>
@@ -45,13 +44,13 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
         IDisposable? hold = null;
         try
         {
-            while (await leases.LeadsAsync(cancellation).ConfigureAwait(false))
+            while (await leases.LeadsAsync(cancellation))
             {
                 cancellation.ThrowIfCancellationRequested();
                 var (row, revision) = Read(name);
                 if (row?.Holder is { } holder && holder.Owner == owner)
                 {
-                    return await ConfirmAsync(row, holder, revision, cancellation).ConfigureAwait(false);
+                    return await ConfirmAsync(row, holder, revision, cancellation);
                 }
 
                 if (row is null || PositionOf(row, owner) is not { } position)
@@ -62,12 +61,11 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                 // The owner still waits. Keep its lease alive, and read the row again when the lease ahead of it ends,
                 // or its own does. Both waits also complete when this node stops leading.
                 var lease = row.Waiters[position].Lease;
-                hold ??= await leases.HoldAsync(lease, cancellation).ConfigureAwait(false);
+                hold ??= await leases.HoldAsync(lease, cancellation);
                 var leaseAhead = position == 0 ? row.Holder!.Lease : row.Waiters[position - 1].Lease;
                 var firstEnded = await Task.WhenAny(leases.WhenEnded(leaseAhead), leases.WhenEnded(lease))
-                    .WaitAsync(cancellation)
-                    .ConfigureAwait(false);
-                await firstEnded.ConfigureAwait(false);
+                    .WaitAsync(cancellation);
+                await firstEnded;
 
                 // WhenEnded completes at once for a lease that is no longer tracked. If the row still lists such a
                 // lease, this loop would spin without ever releasing its thread.
@@ -101,7 +99,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
         long revision,
         CancellationToken cancellation
     ) =>
-        await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
+        await leases.KeepAliveAsync(holder.Lease, cancellation) switch
         {
             LeaseResponse.Alive alive => new LockWaitResult.Holds(
                 row.Fence,

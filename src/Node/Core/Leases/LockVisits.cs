@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// ahead of C. If A releases the lock before B is back, B's lease is ended and C gets the lock.
 /// </remarks>
 /// <param name="consensus">Proposes the end of abandoned leases.</param>
-/// <param name="queue">The queues.</param>
-/// <param name="time">The clock.</param>
 public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvider time)
 {
     /// <summary>How long a position in the queue is kept for a retry.</summary>
@@ -125,14 +123,14 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     /// <summary>Removes a gone owner when its grace period ends, or earlier if it is granted the lock.</summary>
     private async Task RemoveAfterGraceAsync(Visitor visitor)
     {
-        if (await WaitForGrantAsync(visitor).ConfigureAwait(false) is LockWaitResult.NotLeader)
+        if (await WaitForGrantAsync(visitor) is LockWaitResult.NotLeader)
         {
             // The owner may already have retried at the next leader.
             EndGraceWithoutRemoval(visitor);
             return;
         }
 
-        await RemoveAsync([visitor]).ConfigureAwait(false);
+        await RemoveAsync([visitor]);
         Interlocked.Decrement(ref _gracePeriods);
     }
 
@@ -156,7 +154,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         using var grace = new CancellationTokenSource(Grace, time);
         try
         {
-            return await queue.WaitAsync(visitor.Lock, visitor.Owner, grace.Token).ConfigureAwait(false);
+            return await queue.WaitAsync(visitor.Lock, visitor.Owner, grace.Token);
         }
         catch (OperationCanceledException) when (grace.IsCancellationRequested)
         {
@@ -191,7 +189,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
 
         try
         {
-            await _abandoned.EndAsync(leases).ConfigureAwait(false);
+            await _abandoned.EndAsync(leases);
         }
         finally
         {
@@ -257,7 +255,6 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         /// <summary>Records that the client has left without being told that it holds the lock by this lease.</summary>
         public void Abandoned(long lease) => _abandonedLease = lease;
 
-        /// <inheritdoc/>
         public void Dispose() => _visits.Leave(_visitor, _isResponded, _abandonedLease);
     }
 

@@ -38,7 +38,6 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         ILogger log
     ) => new(options, consensus, time, log);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

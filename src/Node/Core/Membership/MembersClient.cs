@@ -18,13 +18,11 @@ internal abstract record MembersReply
     public sealed record Done(MembersBody Members) : MembersReply;
 
     /// <summary>The request failed for now, and may be retried.</summary>
-    /// <param name="Reason">The reason.</param>
     /// <param name="ByNode">Whether a node responded, rather than nobody or an intermediary.</param>
     /// <param name="Session">The response's session token, which names the node's cluster; null for none.</param>
     public sealed record Retryable(string Reason, bool ByNode = false, string? Session = null) : MembersReply;
 
     /// <summary>The request was rejected.</summary>
-    /// <param name="Reason">The reason.</param>
     /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
     public sealed record Rejected(string Reason, bool ByNode = false) : MembersReply;
 }
@@ -74,7 +72,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
     /// <summary>Lists the members.</summary>
     /// <param name="url">The node's API.</param>
-    /// <param name="token">Cancels the request.</param>
     /// <param name="wait">How long it may wait for a leader.</param>
     public Task<MembersReply> ListAsync(Uri url, CancellationToken token, string wait = "2s") =>
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
@@ -99,7 +96,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             token
         );
 
-    /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
     private async Task<MembersReply> SendAsync(

@@ -34,7 +34,6 @@ internal sealed class TableRouter(IStateMachine store)
     public IReadOnlyList<Table> FullyReplicated => Newest().FullyReplicated;
 
     /// <summary>Finds a table without a leader.</summary>
-    /// <param name="name">Its name.</param>
     /// <returns>
     /// Null if the table has a leader, does not exist, or was dropped on another node, so that only the leader knows
     /// what the name means now.

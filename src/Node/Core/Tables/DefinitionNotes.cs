@@ -14,7 +14,6 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
     public static DefinitionNotes None { get; } = new([], []);
 
     /// <summary>Compares a request with its effect.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The definition that is stored.</param>
     public static DefinitionNotes Of(RequestedDefinition request, TableDefinition? before, TableDefinition after)

@@ -61,7 +61,6 @@ internal sealed class Definitions
     /// without the quota that its definition may have.
     /// </summary>
     /// <param name="rows">A view of the rows.</param>
-    /// <param name="name">The table's name.</param>
     /// <param name="revision">As of which revision.</param>
     /// <returns>Null when there was none.</returns>
     public Table? Find(IRowReader rows, string name, long revision) =>
@@ -78,8 +77,6 @@ internal sealed class Definitions
             .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
 
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
-    /// <param name="name">The table's name.</param>
-    /// <param name="row">The row.</param>
     /// <param name="rows">
     /// The row's view, used to check whether the existing tables need more than the budget; null to skip that check.
     /// </param>

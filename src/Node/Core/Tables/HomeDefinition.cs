@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>A home: the only site that may write the rows of a shared table with a certain key prefix.</summary>
 /// <param name="Prefix">The key prefix. If several match a key, the longest wins.</param>
-/// <param name="Site">The site.</param>
 /// <param name="Turn">A counter that increases when the home moves. If sites disagree, the higher one wins.</param>
 /// <param name="From">
 /// The site that handed the home over, whose writes the new home must receive first; null if it was taken by force, or
@@ -121,7 +120,6 @@ internal static class HomeDefinition
     /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="requested">The requested definition.</param>
-    /// <param name="localSite">This site.</param>
     /// <param name="isForced">Whether to take homes away from a lost site.</param>
     /// <param name="homes">The homes to store.</param>
     /// <returns>Why the change is not possible; null if it is.</returns>
@@ -214,7 +212,6 @@ internal static class HomeDefinition
     /// <summary>Merges the homes that another site reports into the local ones.</summary>
     /// <param name="local">The local homes.</param>
     /// <param name="remote">The other site's homes.</param>
-    /// <param name="localSite">This site.</param>
     /// <param name="reportingSite">
     /// The other site. Everything that it had written before this report has arrived here.
     /// </param>
@@ -287,7 +284,6 @@ internal static class HomeDefinition
 
     /// <summary>Writes the JSON member <c>home</c>; nothing for a table without homes.</summary>
     /// <param name="json">The output.</param>
-    /// <param name="definition">The definition.</param>
     /// <param name="withDetails">
     /// Whether to include the turn and the previous site, for storage and for other sites.
     /// </param>

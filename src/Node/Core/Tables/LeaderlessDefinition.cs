@@ -144,7 +144,6 @@ internal static class LeaderlessDefinition
     /// shared or has the rule merge.
     /// </summary>
     /// <param name="json">The output.</param>
-    /// <param name="definition">The definition.</param>
     /// <param name="numbersOnly">
     /// Whether "all" is written as -1. The client of release 0.2.0 reads only numbers here, and would fail to list any
     /// table if one had the word.

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class PatchInput
 {
     /// <summary>Reads a patch.</summary>
-    /// <param name="definition">The table's definition.</param>
     /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
     /// <param name="patch">The patch to propose.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>

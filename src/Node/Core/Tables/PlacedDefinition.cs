@@ -58,7 +58,6 @@ internal static class PlacedDefinition
     /// Decides whether a table is placed, and rejects replica counts and quorums that the cluster is too small for.
     /// </summary>
     /// <param name="before">The table's current settings; null for a new table.</param>
-    /// <param name="cluster">The cluster.</param>
     /// <param name="requested">The requested settings; on return, those to store.</param>
     public static ValidationError? Decide(
         LeaderlessSettings? before,

@@ -18,7 +18,6 @@ internal sealed record RequestedDefinition(
 )
 {
     /// <summary>Reads the body of a request.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="json">The body, which is strict JSON already.</param>
     /// <param name="stored">The table's current definition; null for a new table.</param>
     /// <param name="requested">What was read.</param>

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class RowInput
 {
     /// <summary>Reads a row.</summary>
-    /// <param name="definition">The table's definition.</param>
     /// <param name="json">The caller's row, which is already known to be strict JSON.</param>
     /// <param name="defaults">The source of generated defaults.</param>
     /// <param name="row">The row to store.</param>

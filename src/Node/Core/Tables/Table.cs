@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>A table and its definition, as of a revision.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Definition">Its definition. Built-in tables accept any JSON object.</param>
 /// <param name="Revision">The revision of its definition; 0 for built-in tables, except <c>kv</c> with a quota.</param>
 /// <param name="Created">The revision that created it; 0 if it has no stored definition.</param>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// string is compared with the value as text, and anything else with the value as JSON. <c>null</c> matches null in
 /// every column, and text in double quotes is always a JSON string.
 /// </summary>
-/// <param name="Column">The column's name.</param>
 /// <param name="Comparison">How its value is compared.</param>
 /// <param name="Text">The operand, as the caller wrote it.</param>
 internal sealed record Where(string Column, Comparison Comparison, string Text)
@@ -42,7 +41,6 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     }
 
     /// <summary>Turns the text into the JSON that a table's rows are compared with.</summary>
-    /// <param name="definition">The table's definition.</param>
     /// <param name="operand">The JSON.</param>
     /// <param name="text">
     /// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a

@@ -23,13 +23,10 @@ internal sealed class DevicesFeature : IFeature
         Delete(Audited.As("device.forget", ForgetDevice.RespondAsync), UploadSpec.Forget)
     );
 
-    /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => [_uploads, _device];
 
-    /// <inheritdoc/>
     public IReadOnlyList<SeriesDefinition> Series => DeviceSeries.All;
 
-    /// <inheritdoc/>
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         var counts = new UploadCounts();
@@ -39,7 +36,6 @@ internal sealed class DevicesFeature : IFeature
         metrics.Add(metrics.Define(Series), counts);
     }
 
-    /// <inheritdoc/>
     public Route? FindRoute(Call call)
     {
         var path = call.Target.Path;

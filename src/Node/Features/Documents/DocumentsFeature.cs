@@ -29,13 +29,10 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     private Rooms _rooms = null!;
     private Task _removals = Task.CompletedTask;
 
-    /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => [_document];
 
-    /// <inheritdoc/>
     public IReadOnlyList<SeriesDefinition> Series => DocumentSeries.All;
 
-    /// <inheritdoc/>
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         _rooms = new Rooms(node.Feeds, new RoomHost(node), node.Budgets);
@@ -74,10 +71,8 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     /// <summary>Accepts the handshake, and closes the socket with the problem's close code.</summary>
     public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RejectAsync(call, problem);
 
-    /// <inheritdoc/>
     public void BeginStop() => BackgroundTasks.StartJob("closing of rooms", _rooms.StopAsync);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();

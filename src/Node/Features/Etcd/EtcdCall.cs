@@ -25,13 +25,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>The underlying HTTP request.</summary>
     public Http.Call Http => http;
 
-    /// <inheritdoc/>
     public override NodeServices Node => http.Api;
 
-    /// <inheritdoc/>
     public override CallerOptions Options => IsForwarded ? _forwarded : _direct;
 
-    /// <inheritdoc/>
     public override CancellationToken Aborted => aborted;
 
     /// <summary>
@@ -40,10 +37,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// </summary>
     public override bool MayChange => Method?.IsRepeatable == false;
 
-    /// <inheritdoc/>
     public override CallerAccount? Account => http.Account;
 
-    /// <inheritdoc/>
     public override void ChargeRows(long read, long rewritten) => http.ChargeRows(read, rewritten);
 
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
@@ -94,7 +89,6 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Whether its budget holds memory for its response.</summary>
     public bool HasReservedResponse => _budget?.HasReservation == true;
 
-    /// <inheritdoc/>
     protected override TimeSpan Wait => deadline.Remaining;
 
     /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
@@ -207,7 +201,6 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         return outcome;
     }
 
-    /// <inheritdoc/>
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
         throw new InvariantException("etcd's requests have no idempotency keys");
 

@@ -6,10 +6,8 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>etcd's API. It has no routes: <see cref="EtcdProtocol"/> gets the requests that match none.</summary>
 internal sealed class EtcdFeature : IFeature
 {
-    /// <inheritdoc/>
     public IReadOnlyList<SeriesDefinition> Series => EtcdCallSeries.All;
 
-    /// <inheritdoc/>
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         var metrics = node.Diagnosis.Metrics;

@@ -21,7 +21,6 @@ internal sealed class EtcdMethods
     private readonly Dictionary<string, EtcdMethod> _byJson = new(StringComparer.Ordinal);
     private readonly int _maxRequestLength;
 
-    /// <param name="api">The node's services.</param>
     public EtcdMethods(Http.HttpServices api)
     {
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
@@ -355,7 +354,6 @@ internal sealed class EtcdMethods
     /// <summary>Registers a method under its paths, and sets its access rules.</summary>
     /// <param name="grpc">Its service and name. Without a package, it is in <c>etcdserverpb</c>.</param>
     /// <param name="json">Its path in the JSON gateway; null if only gRPC serves it.</param>
-    /// <param name="method">The method.</param>
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// A proposal returns either an outcome, or an early end: a status that the handler must return at once. That is a
 /// rejection, or, if a follower has forwarded the whole call, OK with the leader's <see cref="EtcdStatus.Response"/>.
 /// </summary>
-/// <param name="api">The node's services.</param>
 internal sealed class EtcdProposals(NodeServices api)
 {
     /// <summary>
@@ -47,7 +46,6 @@ internal sealed class EtcdProposals(NodeServices api)
 
     /// <summary>Proposes a transaction and waits for its outcome.</summary>
     /// <param name="transaction">The transaction as <see cref="EntryCodec"/> encodes it.</param>
-    /// <param name="call">The request.</param>
     /// <param name="removesMany">
     /// Whether it removes ranges, which the leader checks against the free space on its disk.
     /// </param>

@@ -15,14 +15,11 @@ internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
 {
     private EtcdServer? _server;
 
-    /// <inheritdoc/>
     public bool Accepts(HttpRequest request, string path) => EtcdServer.Matches(request, path);
 
-    /// <inheritdoc/>
     public ValueTask RespondAsync(Call call, string path) =>
         (_server ??= new EtcdServer(call.Api)).RespondAsync(call, path);
 
-    /// <inheritdoc/>
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
         EtcdAccess.ReadCredentials(request, security);
 

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>
 /// Delays the reads of etcd's clients until this node is as up to date as they require, and provides views of the rows.
 /// </summary>
-/// <param name="api">The node's services.</param>
 /// <param name="proposals">
 /// Raises a new cluster to revision 1, because to etcd's clients the revision 0 means "no revision".
 /// </param>
@@ -32,7 +31,6 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
     }
 
     /// <summary>Waits until rows may be read.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="isLocal">Whether the client accepts this node's state as it is (a serializable read).</param>
     /// <returns>Why they may not; null when they may.</returns>
     public async ValueTask<EtcdStatus?> PrepareAsync(EtcdCall call, bool isLocal)

@@ -20,7 +20,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <c>ServeAsync</c>. Each records the method and its status in <c>call.Etcd</c>, for the request's metrics. A public
 /// method is one that needs no token.
 /// </remarks>
-/// <param name="api">The node's services.</param>
 internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";

@@ -11,13 +11,10 @@ internal sealed class SubscriptionsFeature : IFeature
 {
     private SubscriptionManager _subscriptions = null!;
 
-    /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => SubscriptionRoutes.All;
 
-    /// <inheritdoc/>
     public IReadOnlyList<SeriesDefinition> Series => SubscriptionSeries.All;
 
-    /// <inheritdoc/>
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         var options = node.Options;
@@ -48,7 +45,6 @@ internal sealed class SubscriptionsFeature : IFeature
         metrics.Add(metrics.Define(Series), new SubscriptionsCollector(_subscriptions.GetStatuses));
     }
 
-    /// <inheritdoc/>
     public Route? FindRoute(Call call) => SubscriptionRoutes.Find(call.Target.Path);
 
     /// <summary>Writes the response for a result of this feature; null for any other result.</summary>
@@ -64,9 +60,7 @@ internal sealed class SubscriptionsFeature : IFeature
             _ => null,
         };
 
-    /// <inheritdoc/>
     public void Start() => _subscriptions.Start();
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => _subscriptions.DisposeAsync();
 }

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// the wait. An event is one transaction. With <c>from=0</c>, the batch has all current rows (the initial rows)
 /// instead. It reads the feed slice by slice, and after each slice it ends the batch, waits for an event, or reads on.
 /// </summary>
-/// <param name="call">The request.</param>
 /// <param name="feed">Reads the events. Its <c>Next</c> is the next revision, or 0 during the initial rows.</param>
 /// <param name="writer">Writes the response's body.</param>
 /// <param name="fromField">The parameter or header that named the first revision, for an error's message.</param>

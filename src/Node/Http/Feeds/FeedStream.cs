@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// that the feed has reached. An event is one transaction. Each round of the loop reads a slice of events into the
 /// response, adds a progress notice if one is due, flushes, and waits if there is nothing more to read.
 /// </summary>
-/// <param name="call">The request.</param>
 /// <param name="feed">
 /// Reads the events. Its <c>Next</c> is the next revision to send. That is 0 while the current rows are being sent,
 /// with which a feed starts if the reader asks for <c>from=0</c>.

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// memory for each event before it writes it. If that fails, the caller flushes what was written, waits for memory, and
 /// tries the event again.
 /// </summary>
-/// <param name="body">The response's body.</param>
 /// <param name="form">The format. <see cref="FeedForm.Events"/> is Server-Sent Events.</param>
 /// <param name="historyMark">
 /// Follows the revision in an event's id, and identifies the cluster's history to which the revision belongs.
@@ -139,7 +138,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         return this;
     }
 
-    /// <inheritdoc/>
     public void EndEvent() =>
         this.Write(
             form switch
@@ -151,7 +149,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         );
 
     /// <summary>Writes a notice with the revision that the feed has reached.</summary>
-    /// <param name="revision">The revision.</param>
     /// <param name="resumable">Whether a reconnecting reader may continue after it.</param>
     /// <param name="hasNoLeader">Whether this node may be cut off, which a reader could not tell from idleness.</param>
     public void Progress(long revision, bool resumable, bool hasNoLeader) =>
@@ -206,7 +203,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         return body.FlushAsync();
     }
 
-    /// <inheritdoc/>
     public void Advance(int count)
     {
         body.Advance(count);
@@ -214,10 +210,8 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         Unsent += count;
     }
 
-    /// <inheritdoc/>
     public Memory<byte> GetMemory(int sizeHint = 0) => body.GetMemory(sizeHint);
 
-    /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => body.GetSpan(sizeHint);
 
     /// <summary>Counts an event. In a batch, it also opens the list or writes the separator.</summary>

@@ -45,8 +45,6 @@ internal sealed partial class Forwarder : IDisposable
     // Ends the background tasks that probe other members.
     private readonly CancellationTokenSource _stopping = new();
 
-    /// <param name="options">The node's options.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="members">Returns the current members.</param>
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> members)
     {
@@ -93,9 +91,6 @@ internal sealed partial class Forwarder : IDisposable
     }
 
     /// <summary>Creates a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
-    /// <param name="leader">The leader.</param>
-    /// <param name="path">The path.</param>
-    /// <param name="credentials">The client's credentials.</param>
     public HttpRequestMessage PostTo(Member leader, string path, Credentials credentials)
     {
         var request = CreateRequest(HttpMethod.Post, UrlOf(leader, path));
@@ -153,7 +148,6 @@ internal sealed partial class Forwarder : IDisposable
     public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) =>
         _http.SendAsync(request, cancellation);
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _stopping.Cancel();

@@ -7,7 +7,6 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>Handles one request.</summary>
-/// <param name="http">The request.</param>
 /// <param name="lacksSlot">Whether the handler must first reserve a slot (memory for one request) for it.</param>
 internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 
@@ -18,7 +17,6 @@ internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 /// <param name="handler">Handles one request.</param>
 internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<ServedContext>
 {
-    /// <inheritdoc/>
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
     {
         // A server that can't keep a context with the connection needs a new one for each request.
@@ -32,10 +30,8 @@ internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<
         return context;
     }
 
-    /// <inheritdoc/>
     public Task ProcessRequestAsync(ServedContext context) => handler(context.Http, context.LacksSlot);
 
-    /// <inheritdoc/>
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
 }
 

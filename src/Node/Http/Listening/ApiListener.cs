@@ -20,7 +20,6 @@ internal sealed class ApiListener : IDisposable
     /// <param name="address">The address to listen on.</param>
     /// <param name="handler">Handles one request.</param>
     /// <param name="logging">Where the server logs.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="slots">The limit on connections.</param>
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
@@ -105,7 +104,6 @@ internal sealed class ApiListener : IDisposable
     /// <param name="cancellation">Cancelled when the remaining requests should be aborted.</param>
     public Task StopAsync(CancellationToken cancellation) => _server.StopAsync(cancellation);
 
-    /// <inheritdoc/>
     public void Dispose() => _server.Dispose();
 
     private static KestrelServerOptions Options()

@@ -48,7 +48,6 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
     protected override ValueTask ReserveAsync() =>
         unread.IsReserved || _arrivedBytes != 0 ? default : WaitForMemoryAsync();
 
-    /// <inheritdoc/>
     protected override ReadOnlySequence<byte> Admit(in ReadOnlySequence<byte> received)
     {
         var restOfFrame = Math.Min(received.Length, BytesToNextFrame(received));

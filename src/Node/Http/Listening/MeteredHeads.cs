@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// request ends. If there is none, the connection is closed, because there is no request to reject yet.
 /// </summary>
 /// <param name="input">What the client sends.</param>
-/// <param name="connection">The connection.</param>
 internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)
 {
     /// <summary>

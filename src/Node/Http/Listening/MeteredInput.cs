@@ -42,7 +42,6 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
             return next(connection);
         };
 
-    /// <inheritdoc/>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
@@ -60,7 +59,6 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
         }
     }
 
-    /// <inheritdoc/>
     public override bool TryRead(out ReadResult result)
     {
         var hasRead = input.TryRead(out result);
@@ -68,10 +66,8 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
         return hasRead;
     }
 
-    /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
 
-    /// <inheritdoc/>
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
         var taken = _buffer.Slice(_buffer.Start, consumed);
@@ -79,10 +75,8 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
         input.AdvanceTo(consumed, examined);
     }
 
-    /// <inheritdoc/>
     public override void CancelPendingRead() => input.CancelPendingRead();
 
-    /// <inheritdoc/>
     public override void Complete(Exception? exception = null) => input.Complete(exception);
 
     /// <summary>Reserves memory for what the server has buffered so far, before it receives more.</summary>

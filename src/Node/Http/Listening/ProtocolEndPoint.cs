@@ -16,6 +16,5 @@ internal sealed class ProtocolEndPoint(IPEndPoint shared, WireProtocol protocol)
     /// <summary>This endpoint's protocol.</summary>
     public WireProtocol Protocol => protocol;
 
-    /// <inheritdoc/>
     public override string ToString() => $"{shared} ({protocol})";
 }

@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="separateProtocols">
 /// The protocols that have their own listener. All others go to the listener that owns the socket.
 /// </param>
-/// <param name="time">The clock.</param>
 internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time)
     : IAsyncDisposable
 {
@@ -46,7 +45,6 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
     public IConnectionListener ListenerFor(ProtocolEndPoint endPoint) =>
         new ProtocolListener(this, endPoint, _queues[endPoint.Protocol].Reader);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await StopAsync(CancellationToken.None);

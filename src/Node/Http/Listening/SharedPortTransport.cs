@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="sockets">The underlying socket transport.</param>
 /// <param name="shared">The addresses to share.</param>
 /// <param name="separateProtocols">The protocols that have their own endpoint (<see cref="ProtocolEndPoint"/>).</param>
-/// <param name="time">The clock.</param>
 internal sealed class SharedPortTransport(
     BoundedTransport sockets,
     IEnumerable<IPEndPoint> shared,
@@ -23,10 +22,8 @@ internal sealed class SharedPortTransport(
     private readonly HashSet<IPEndPoint> _shared = [.. shared];
     private readonly ConcurrentDictionary<IPEndPoint, SharedPort> _ports = new();
 
-    /// <inheritdoc/>
     public bool CanBind(EndPoint endpoint) => endpoint is ProtocolEndPoint || sockets.CanBind(endpoint);
 
-    /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(
         EndPoint endpoint,
         CancellationToken cancellationToken = default

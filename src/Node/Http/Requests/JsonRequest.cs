@@ -34,7 +34,6 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
     public JsonElement Json => Document.RootElement;
 
     /// <summary>Reads a request's body.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="max">The maximum length, in bytes.</param>
     /// <param name="types">The accepted media types.</param>
     /// <param name="requiresType">Whether the request must specify a media type.</param>
@@ -61,7 +60,6 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
             : (null, new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options)));
     }
 
-    /// <inheritdoc/>
     public void Dispose() => Document.Dispose();
 
     private static Problem? CheckType(HttpRequest request, string[] types, bool requiresType)

@@ -179,7 +179,6 @@ internal struct QueryParameters
     }
 
     /// <summary>A parameter.</summary>
-    /// <param name="Name">Its name.</param>
     /// <param name="Value">Its value; empty when that is not UTF-8.</param>
     /// <param name="Bytes">The value, when it is not UTF-8.</param>
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);

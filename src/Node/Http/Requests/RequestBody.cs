@@ -81,7 +81,6 @@ internal static class RequestBody
     }
 
     /// <summary>Reads a JSON body in any encoding that an editor or a shell may use, and returns it as UTF-8.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="max">The maximum length, in bytes.</param>
     public static async ValueTask<(Problem? Problem, byte[] Body)> ReadJsonAsync(Call call, int max)
     {

@@ -17,8 +17,6 @@ namespace RaftCluster.Node.Http;
 internal static class RequestHash
 {
     /// <summary>The hash of a request.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="body">Its body.</param>
     public static Hash128 Of(Call call, ReadOnlySpan<byte> body)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

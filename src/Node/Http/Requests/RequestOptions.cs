@@ -39,7 +39,6 @@ internal sealed class RequestOptions : CallerOptions
     public override bool SpecifiesDurability => IsSpecified(RequestOption.Durability);
 
     /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
-    /// <param name="headers">The request's headers.</param>
     /// <param name="query">The request's parameters.</param>
     /// <param name="node">Checks a session token, and has the default timeout.</param>
     /// <param name="options">The parsed options.</param>

@@ -11,26 +11,20 @@ internal sealed class ChunkedBody(Stream body) : Stream
 {
     private static readonly byte[] _lineEnd = "\r\n"u8.ToArray();
 
-    /// <inheritdoc/>
     public override bool CanRead => false;
 
-    /// <inheritdoc/>
     public override bool CanSeek => false;
 
-    /// <inheritdoc/>
     public override bool CanWrite => true;
 
-    /// <inheritdoc/>
     public override long Length => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override long Position
     {
         get => throw new NotSupportedException();
         set => throw new NotSupportedException();
     }
 
-    /// <inheritdoc/>
     public override async ValueTask WriteAsync(
         ReadOnlyMemory<byte> buffer,
         CancellationToken cancellationToken = default
@@ -52,26 +46,19 @@ internal sealed class ChunkedBody(Stream body) : Stream
 
     /// <summary>Ends the body with a trailer.</summary>
     /// <param name="field">The trailer's name.</param>
-    /// <param name="value">The trailer's value.</param>
     /// <param name="cancellationToken">Cancels the wait for the client.</param>
     public async ValueTask EndAsync(string field, string value, CancellationToken cancellationToken) =>
         await body.WriteAsync(Encoding.ASCII.GetBytes($"0\r\n{field}: {value}\r\n\r\n"), cancellationToken);
 
-    /// <inheritdoc/>
     public override Task FlushAsync(CancellationToken cancellationToken) => body.FlushAsync(cancellationToken);
 
-    /// <inheritdoc/>
     public override void Flush() => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 }

@@ -16,7 +16,6 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
     private long _lastRevision;
 
     /// <summary>Sets the headers on a response.</summary>
-    /// <param name="headers">The response's headers.</param>
     /// <param name="reached">The token of the revision that the request read or created.</param>
     /// <param name="seen">
     /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the

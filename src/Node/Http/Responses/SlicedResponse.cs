@@ -17,7 +17,6 @@ internal static class SlicedResponse
     /// <summary>
     /// Sends what was written. Then it waits for its caller's limit, and for memory if the slice ended for lack of it.
     /// </summary>
-    /// <param name="call">The request.</param>
     /// <param name="budget">The memory of the slice.</param>
     /// <param name="canEndEarly">
     /// Whether the response can end with a page token if the access token is no longer valid. Otherwise the connection

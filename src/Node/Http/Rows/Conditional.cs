@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Http;
 internal static class Conditional
 {
     /// <summary>Sets the status and the headers: 304 if the client's tag is current, and otherwise 200.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="changedAt">The revision of the resource's last change.</param>
     /// <param name="version">How often it was written.</param>
     /// <param name="revision">The revision that the response reports.</param>

@@ -35,11 +35,9 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             );
     }
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckRead(request, rangeQuery.Table, rangeQuery.Range);
 
-    /// <inheritdoc/>
     public override ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
         if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)

@@ -36,7 +36,6 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             ? null
             : RequestAccess.CheckKeys(request, TouchedKeys.Row(table, key, writes: false));
 
-    /// <inheritdoc/>
     public override ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
         using (view)

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Http;
 internal static class RowResponses
 {
     /// <summary>Responds that a row was written: 201 for a new one, 200 for one that was replaced.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="revision">The revision that wrote it.</param>
     /// <param name="version">How often it was written.</param>
     /// <param name="lease">The lease it is on; 0 for none.</param>

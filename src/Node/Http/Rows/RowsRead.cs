@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal abstract class RowsRead : GatedRead
 {
-    /// <inheritdoc/>
     public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) =>
         WriteResponseAsync((Call)request, view);
 

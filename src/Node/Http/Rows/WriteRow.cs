@@ -227,7 +227,6 @@ internal static class WriteRow
         TakeLease(call, out lease) ?? call.Query.RejectUnknown(_leaseParameters);
 
     /// <summary>Consumes the parameters <c>ttl</c> and <c>lease</c>.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="lease">The lease; default for none.</param>
     /// <returns>The error; null if it is valid.</returns>
     private static Problem? TakeLease(Call call, out LeaseChoice lease)

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Http.Sites;
 /// The HTTP implementation of <see cref="IHomeChannel"/>: it sends a client's request to the home of its rows (the one
 /// site that may write them), and relays the response.
 /// </summary>
-/// <param name="call">The request.</param>
 /// <param name="row">Its row; null for a transaction or a batch.</param>
 /// <param name="body">The body to send.</param>
 /// <param name="serveLocally">Serves the request in this cluster.</param>
@@ -55,7 +54,6 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
             : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
 
-    /// <inheritdoc/>
     public ValueTask RespondLocallyAsync() => serveLocally();
 
     /// <summary>

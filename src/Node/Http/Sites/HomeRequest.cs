@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class HomeRequest
 {
     /// <summary>Serves a request for a row if another site may have to be involved.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="serveLocally">Serves the request in this cluster.</param>
     /// <param name="response">Completes when the response is written.</param>
     /// <returns>False if the caller should serve the request locally.</returns>
@@ -51,7 +50,6 @@ internal static class HomeRequest
     }
 
     /// <summary>Serves a transaction, at the home of its rows if they have one.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="input">The transaction.</param>
     /// <param name="body">Its text.</param>
     public static ValueTask TransactAsync(Call call, TransactionInput input, byte[] body) =>
@@ -60,8 +58,6 @@ internal static class HomeRequest
             : WritePath.RunAsync(call, new TransactionWrite(input), body);
 
     /// <summary>Serves a batch, at the home of its rows if they have one.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="items">The items.</param>
     /// <param name="body">Their text.</param>
     public static ValueTask BatchAsync(Call call, BatchItem[] items, byte[] body) =>
         RequestRouter.MayRouteToHome(call)

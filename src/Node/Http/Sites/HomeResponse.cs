@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Http.Sites;
 /// The HTTP response of another site to a request that <see cref="HomeChannel"/> sent there, with what was parsed from
 /// it.
 /// </summary>
-/// <param name="Status">Its status.</param>
-/// <param name="Body">Its body.</param>
 /// <param name="Outcome">The outcome of the request.</param>
 /// <param name="Why">The outcome in words, for error messages.</param>
 internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome, string Why) : HomeReply(Outcome, Why)

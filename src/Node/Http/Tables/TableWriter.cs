@@ -21,8 +21,6 @@ internal static class TableWriter
     public static byte[] Item(Table table, TableSize? size) => JsonText.Write(json => WriteItem(json, table, size));
 
     /// <summary>A table as an item of a list, with its revisions.</summary>
-    /// <param name="json">The writer.</param>
-    /// <param name="table">The table.</param>
     /// <param name="size">Its size; null in a list at an earlier revision.</param>
     public static void WriteItem(Utf8JsonWriter json, Table table, TableSize? size)
     {

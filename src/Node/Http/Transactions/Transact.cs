@@ -71,8 +71,6 @@ internal static class Transact
     }
 
     /// <summary>Responds with a transaction's result.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="result">The result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view)
     {

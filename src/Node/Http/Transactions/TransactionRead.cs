@@ -14,9 +14,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     public override ReadOnlyMemory<byte> Body => sent;
 
     /// <summary>Handles the request.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="input">The parsed transaction.</param>
-    /// <param name="body">Its body.</param>
     public static ValueTask RespondAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
     {
         // The request is a POST, but must not be treated as one that may have changed something.
@@ -26,11 +24,9 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
         return ReadPath.RunAsync(call, new TransactionRead(input, body));
     }
 
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckTransaction(request, input);
 
-    /// <inheritdoc/>
     public override async ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
         // The read may be long, so it runs in time slices on the threads for long reads. EndAsync leaves those threads.

@@ -30,10 +30,8 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
         }
     }
 
-    /// <inheritdoc/>
     public ILogger CreateLogger(string categoryName) => new Writer(this, categoryName);
 
-    /// <inheritdoc/>
     public void Dispose() { }
 
     private void Add(string line)

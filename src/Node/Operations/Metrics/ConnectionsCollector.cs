@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// </summary>
 internal sealed class ConnectionsCollector(NodeConnections connections) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         foreach (var slots in (ConnectionSlots[])[connections.Http, connections.Peers])

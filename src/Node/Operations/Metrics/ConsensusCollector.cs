@@ -26,7 +26,6 @@ internal sealed class ConsensusCollector(
         "no_room",
     ];
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;

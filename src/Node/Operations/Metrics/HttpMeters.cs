@@ -21,7 +21,6 @@ internal sealed class HttpMeters(MetricsWriter writer) : ICollector
     /// <summary>Records that a request has completed, or that its client has left.</summary>
     public void End() => Interlocked.Decrement(ref _inFlight);
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(Series.HttpInFlight, Volatile.Read(ref _inFlight));

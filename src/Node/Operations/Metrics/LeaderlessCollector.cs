@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// </summary>
 internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus consensus, string self) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(ReplicationSeries.LeaderlessTables, node?.Tables.Leaderless.Count ?? 0);

@@ -5,7 +5,6 @@ internal sealed class RuntimeCollector : ICollector
 {
     private static readonly string[] _generations = ["0", "1", "2", "large", "pinned"];
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Count(Series.GcPause, GC.GetTotalPauseDuration().TotalSeconds);

@@ -18,7 +18,6 @@ internal sealed class ServingCollector(
     BackupSource backups
 ) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         foreach (var check in health.Checks())

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <param name="sites">The links; null before there are any.</param>
 /// <param name="store">Counts the conflicts of shared tables.</param>
 /// <param name="leaderless">Counts those of tables without a leader.</param>
-/// <param name="time">The clock.</param>
 internal sealed class SitesCollector(
     Func<SiteService?> sites,
     IStateMachine store,
@@ -19,7 +18,6 @@ internal sealed class SitesCollector(
     TimeProvider time
 ) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         // Only the leader runs the links.

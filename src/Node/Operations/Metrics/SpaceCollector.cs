@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <summary>Collects the metrics of free disk space and of the data folder's size.</summary>
 internal sealed class SpaceCollector(NodeSpace space) : ICollector
 {
-    /// <inheritdoc/>
     public async ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var disk = space.Current;

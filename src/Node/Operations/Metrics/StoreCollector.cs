@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <summary>Collects the metrics of the rows, leases, locks and idempotency keys, and of RocksDB.</summary>
 internal sealed class StoreCollector(NodeOptions options, IStateMachine store) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         using (var rows = store.Read())

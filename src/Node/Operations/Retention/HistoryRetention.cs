@@ -87,9 +87,6 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <param name="holders">The features that hold history beyond the policy.</param>
     /// <param name="rate">The maximum number of versions and changes removed per second.</param>
     /// <param name="consensus">The consensus layer.</param>
-    /// <param name="store">The rows.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">The logger.</param>
     /// <param name="diskSpace">Reads the free disk space; null if that is not monitored.</param>
     /// <param name="budget">
     /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.
@@ -147,7 +144,6 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
     internal long Swept => Volatile.Read(ref _sweptFloor);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

@@ -15,7 +15,6 @@ public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
     /// moment still works.
     /// </summary>
     /// <param name="oldest">The oldest revision that can be read now.</param>
-    /// <param name="newest">The newest.</param>
     /// <param name="timeOf">
     /// When a revision from <paramref name="oldest"/> to <paramref name="newest"/> was made; it never decreases.
     /// </param>

@@ -5,7 +5,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Operations.Supervision;
 
 /// <summary>The result of one readiness check.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Error">Why it fails; null if it passes.</param>
 internal readonly record struct Check(string Name, string? Error);
 
@@ -13,7 +12,6 @@ internal readonly record struct Check(string Name, string? Error);
 /// <param name="consensus">Provides the leader and the commit index.</param>
 /// <param name="store">Provides the applied index.</param>
 /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
-/// <param name="time">The clock.</param>
 internal sealed class Health(
     IClusterStatus consensus,
     IStateMachine store,

@@ -27,8 +27,6 @@ internal static class HealthCommand
     /// <summary>Runs the command.</summary>
     /// <param name="arguments">The arguments after <c>health</c>.</param>
     /// <param name="environment">The environment's variables.</param>
-    /// <param name="output">Standard output.</param>
-    /// <param name="error">Standard error.</param>
     /// <returns>The exit code. An unhealthy node gives <see cref="ExitCode.Internal"/>, which is 1.</returns>
     public static async Task<int> RunAsync(
         string[] arguments,

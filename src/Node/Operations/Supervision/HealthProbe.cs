@@ -21,7 +21,6 @@ internal sealed class HealthProbe : IDisposable
 
     private readonly HttpClient _http;
 
-    /// <param name="options">The node's options.</param>
     /// <param name="timeLimit">How long a response may take.</param>
     public HealthProbe(NodeOptions options, TimeSpan timeLimit) =>
         _http = new HttpClient(Handler(options.Security))
@@ -32,7 +31,6 @@ internal sealed class HealthProbe : IDisposable
 
     /// <summary>Sends a probe.</summary>
     /// <param name="path">One of <see cref="Live"/> and <see cref="Ready"/>.</param>
-    /// <param name="token">Cancels the request.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
     public async Task<HealthResponse> CheckAsync(string path, CancellationToken token)
     {
@@ -56,7 +54,6 @@ internal sealed class HealthProbe : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
     private static SocketsHttpHandler Handler(NodeSecurity security)

@@ -44,7 +44,6 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         return new(options, supervisor, consensus, time, log);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

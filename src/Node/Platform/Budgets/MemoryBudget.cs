@@ -154,7 +154,7 @@ internal sealed class MemoryBudget
     public async ValueTask<Reservation> ReserveAsync(long amount, string? owner, CancellationToken cancellation)
     {
         var reservation = Open(owner);
-        await reservation.ResizeAsync(amount, cancellation).ConfigureAwait(false);
+        await reservation.ResizeAsync(amount, cancellation);
         return reservation;
     }
 
@@ -208,9 +208,9 @@ internal sealed class MemoryBudget
 
         // Register only after the first attempt, so that a caller whose token is already cancelled still gets what is
         // available.
-        await using (cancellation.Register(() => Cancel(waiter, cancellation)).ConfigureAwait(false))
+        await using (cancellation.Register(() => Cancel(waiter, cancellation)))
         {
-            await waiter.Value.Granted.Task.ConfigureAwait(false);
+            await waiter.Value.Granted.Task;
         }
 
         CollectIfNeeded(amount);

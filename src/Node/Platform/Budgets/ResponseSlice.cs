@@ -57,7 +57,6 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
         return TryReserve(rowBytes) || await _memory!.TryResizeAsync(rowBytes, timeout, time, cancellation);
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _memory?.Dispose();
 
     private bool TryReserve(long bytes)

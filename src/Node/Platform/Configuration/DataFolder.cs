@@ -155,7 +155,6 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         // Release the lock last, because another process may then write its own pid.

@@ -100,7 +100,6 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
 }
 
 /// <summary>A place in a bucket: <c>s3://BUCKET/KEY</c>.</summary>
-/// <param name="Bucket">The bucket.</param>
 /// <param name="Key">An object's key or a prefix, without a slash at either end; empty for the whole bucket.</param>
 public sealed partial record S3Url(string Bucket, string Key)
 {
@@ -116,7 +115,6 @@ public sealed partial record S3Url(string Bucket, string Key)
             ? new S3Url(parts["bucket"].Value, parts["key"].Value.TrimStart('/'))
             : null;
 
-    /// <inheritdoc/>
     public override string ToString() => $"s3://{Bucket}/{Key}".TrimEnd('/');
 
     // HTTP libraries remove the segments "." and ".." from a path, so a prefix may not have them.

@@ -33,7 +33,6 @@ internal static class BareServer
     /// <summary>
     /// Enables TLS on an endpoint, or tracks the plaintext connections of a port that also offers TLS.
     /// </summary>
-    /// <param name="endpoint">The endpoint.</param>
     /// <param name="protection">The port's TLS settings; null if it has no TLS.</param>
     /// <param name="isSecure">Whether this is the port's TLS endpoint.</param>
     public static void ConfigureTls(ListenOptions endpoint, PortProtection? protection, bool isSecure)

@@ -14,14 +14,11 @@ internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFeature
     /// <summary>The instance that all connections use.</summary>
     public static readonly BlockPool Instance = new();
 
-    /// <inheritdoc/>
     public override int MaxBufferSize => Shared.MaxBufferSize;
 
     MemoryPool<byte> IMemoryPoolFeature.MemoryPool => this;
 
-    /// <inheritdoc/>
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1) => Shared.Rent(Math.Max(minBufferSize, Block));
 
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing) { }
 }

@@ -83,7 +83,6 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     }
 
     /// <summary>Creates an empty reservation that is released when the request ends.</summary>
-    /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
     public Reservation Open(HttpContext http, string? owner)
     {
@@ -110,7 +109,6 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// must cover what the reservation did, and what HTTP/2 goes on delivering. Otherwise those bytes would stop the
     /// whole connection, with its renewals and pings.
     /// </remarks>
-    /// <param name="http">The request.</param>
     /// <param name="memory">Its reservation.</param>
     /// <param name="charge">The amount to wait for.</param>
     /// <param name="body">How many bytes of the request precede the body, how many it has, and how many came.</param>
@@ -151,7 +149,6 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// Waits until all of a request's body is here, and leaves it in the request's reader. It stays reserved until the
     /// request ends, because the request holds copies of it until then.
     /// </summary>
-    /// <param name="http">The request.</param>
     /// <param name="owner">Whose share it counts against; null for that of the request's connection.</param>
     /// <param name="maxLength">The maximum length of the body, in bytes.</param>
     /// <param name="timeout">How long it may wait for memory.</param>

@@ -7,16 +7,13 @@ namespace RaftCluster.Node.Platform.Connections;
 /// Wraps a transport to limit its connections: each accepted connection must get a slot, or it is closed.
 /// </summary>
 /// <param name="transport">The transport that accepts the connections.</param>
-/// <param name="slots">The port's slots.</param>
 internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionSlots slots)
     : IConnectionListenerFactory,
         IConnectionListenerFactorySelector
 {
-    /// <inheritdoc/>
     public bool CanBind(EndPoint endpoint) =>
         transport is not IConnectionListenerFactorySelector selector || selector.CanBind(endpoint);
 
-    /// <inheritdoc/>
     public async ValueTask<IConnectionListener> BindAsync(
         EndPoint endpoint,
         CancellationToken cancellationToken = default

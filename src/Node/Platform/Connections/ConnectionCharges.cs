@@ -71,7 +71,6 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
     /// Registers a long-lived request. The caller of the first one is charged for the connection until the last one has
     /// ended.
     /// </summary>
-    /// <param name="budgets">The node's budgets.</param>
     /// <param name="owner">Its caller; null if the node requires no tokens.</param>
     /// <param name="memoryOwner">Whose share of the memory for streams it counts against.</param>
     /// <returns>The pool that rejected it; null if it is admitted.</returns>
@@ -114,7 +113,6 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_gate)

@@ -10,9 +10,7 @@ namespace RaftCluster.Node.Platform.Connections;
 /// new ones are rejected. The newest unused connections are closed last, so that new connections do not evict each
 /// other before their first request is read.
 /// </summary>
-/// <param name="port">The port's name.</param>
 /// <param name="max">The number of slots.</param>
-/// <param name="time">The clock.</param>
 /// <param name="log">Gets a warning when all slots are taken.</param>
 internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
 {

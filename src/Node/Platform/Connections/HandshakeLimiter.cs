@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Platform.Connections;
 /// that sends a few bytes can make each handshake take its maximum.
 /// </summary>
 /// <param name="pool">The pool. A handshake waits for it before its first byte is read.</param>
-/// <param name="time">The clock.</param>
 internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
 {
     /// <summary>The memory charged for one handshake: its longest message, and the buffers around it.</summary>

@@ -12,7 +12,6 @@ internal sealed class NodeConnections
     /// <summary>Creates the slots and the budgets.</summary>
     /// <param name="limits">The numbers of slots.</param>
     /// <param name="logging">Creates the logger that warns when all slots are taken.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="plan">How the heap is divided; null for the default.</param>
     public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time, MemoryPlan? plan = null)
     {

@@ -23,9 +23,6 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <item><see cref="Input"/> is for bytes that were received and not read yet.</item>
 /// </list>
 /// </remarks>
-/// <param name="connection">The connection.</param>
-/// <param name="portSlots">The slots of its port.</param>
-/// <param name="time">The clock.</param>
 /// <param name="memory">Its reservation in the pool of connections; null at the port for peers.</param>
 internal sealed class TrackedConnection(
     ConnectionContext connection,
@@ -76,45 +73,38 @@ internal sealed class TrackedConnection(
     /// <summary>The timestamp at which its last request ended, or at which it was accepted.</summary>
     public long IdleSince => Volatile.Read(ref _idleSince);
 
-    /// <inheritdoc/>
     public override string ConnectionId
     {
         get => connection.ConnectionId;
         set => connection.ConnectionId = value;
     }
 
-    /// <inheritdoc/>
     public override IFeatureCollection Features => connection.Features;
 
-    /// <inheritdoc/>
     public override IDictionary<object, object?> Items
     {
         get => connection.Items;
         set => connection.Items = value;
     }
 
-    /// <inheritdoc/>
     public override IDuplexPipe Transport
     {
         get => connection.Transport;
         set => connection.Transport = value;
     }
 
-    /// <inheritdoc/>
     public override CancellationToken ConnectionClosed
     {
         get => connection.ConnectionClosed;
         set => connection.ConnectionClosed = value;
     }
 
-    /// <inheritdoc/>
     public override EndPoint? LocalEndPoint
     {
         get => connection.LocalEndPoint;
         set => connection.LocalEndPoint = value;
     }
 
-    /// <inheritdoc/>
     public override EndPoint? RemoteEndPoint
     {
         get => connection.RemoteEndPoint;
@@ -174,13 +164,10 @@ internal sealed class TrackedConnection(
         }
     }
 
-    /// <inheritdoc/>
     public override void Abort(ConnectionAbortedException abortReason) => connection.Abort(abortReason);
 
-    /// <inheritdoc/>
     public override void Abort() => connection.Abort();
 
-    /// <inheritdoc/>
     public override async ValueTask DisposeAsync()
     {
         try

@@ -37,7 +37,6 @@ internal sealed class UnreadBytes(Reservation memory)
     }
 
     /// <summary>Counts the memory of a request's headers, until the request ends. It may have ended already.</summary>
-    /// <param name="stream">The request's stream.</param>
     /// <param name="bytes">Their size.</param>
     /// <param name="isNew">Whether they begin the request.</param>
     public void AddHeaders(int stream, long bytes, bool isNew)

@@ -17,7 +17,6 @@ internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(Fo
     /// <summary>The name under which the formatter is selected.</summary>
     public const string FormatterName = "json-line";
 
-    /// <inheritdoc/>
     public override void Write<TState>(
         in LogEntry<TState> logEntry,
         IExternalScopeProvider? scopeProvider,

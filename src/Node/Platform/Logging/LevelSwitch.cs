@@ -57,10 +57,8 @@ internal sealed partial class LevelSwitch(LogLevel configured)
                 }
             );
 
-    /// <inheritdoc/>
     public LoggerFilterOptions Get(string? name) => CurrentValue;
 
-    /// <inheritdoc/>
     public IDisposable? OnChange(Action<LoggerFilterOptions, string?> listener)
     {
         _changed += listener;

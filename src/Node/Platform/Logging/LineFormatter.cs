@@ -16,7 +16,6 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
     /// <summary>The name under which the formatter is selected.</summary>
     public const string FormatterName = "line";
 
-    /// <inheritdoc/>
     public override void Write<TState>(
         in LogEntry<TState> logEntry,
         IExternalScopeProvider? scopeProvider,

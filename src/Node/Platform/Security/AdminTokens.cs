@@ -19,8 +19,6 @@ internal sealed partial class AdminTokens
     private AdminTokens(WatchedFiles<TokenSet> files) => _files = files;
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
-    /// <param name="file">The file.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="log">
     /// Gets a warning if the file later becomes invalid. Tokens that it no longer has are withdrawn even then.
     /// </param>

@@ -7,7 +7,6 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>A node's certificate with its key, and the CAs that it trusts.</summary>
-/// <param name="Certificate">The node's certificate.</param>
 /// <param name="Context">
 /// The certificate with its key and intermediate certificates, as TLS connections need them.
 /// </param>
@@ -90,13 +89,11 @@ internal sealed record CertificateSet(
     }
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
-    /// <param name="certificate">The certificate.</param>
     /// <param name="intermediates">The intermediate certificates.</param>
     public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? intermediates) =>
         StatusOf(certificate, Authorities, [.. intermediates ?? []]);
 
     /// <summary>The errors of a certificate's chain to the given CAs; empty if it is trusted.</summary>
-    /// <param name="certificate">The certificate.</param>
     /// <param name="authorities">The CAs.</param>
     /// <param name="intermediates">The intermediate certificates.</param>
     /// <param name="usage">The extended key usage that it must have, if it lists any; null for any usage.</param>

@@ -22,11 +22,10 @@ internal sealed partial class CertificateWatch : IAsyncDisposable
             _stopping.Token
         );
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         _stopping.Dispose();
     }
 
@@ -40,7 +39,7 @@ internal sealed partial class CertificateWatch : IAsyncDisposable
     {
         using var timer = new PeriodicTimer(_interval, time);
         int? warnedDaysLeft = null;
-        while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync(token))
         {
             var set = files.Current;
             foreach (var subject in peers.CloseUntrusted(set))

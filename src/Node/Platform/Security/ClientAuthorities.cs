@@ -25,9 +25,7 @@ internal sealed class ClientAuthorities
     private readonly ConditionalWeakTable<X509Certificate2, CachedIdentity> _cache = [];
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
-    /// <param name="file">The file.</param>
     /// <param name="isRequired">Whether a client without such a certificate is rejected at the handshake.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="log">Gets a warning if the file later becomes unusable.</param>
     /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
     /// <exception cref="IOException">It can't be read.</exception>

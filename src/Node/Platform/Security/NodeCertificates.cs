@@ -53,7 +53,6 @@ internal sealed partial class NodeCertificates : IPeerProtection
 
     /// <summary>Reads the files, and reads them again when they change.</summary>
     /// <param name="options">The paths of the files.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="log">
     /// Gets a warning if the files later become unusable. The previous certificates then stay in use.
     /// </param>
@@ -183,44 +182,35 @@ internal sealed partial class NodeCertificates : IPeerProtection
         var secured = new SslStream(connection);
         try
         {
-            await secured
-                .AuthenticateAsClientAsync(
-                    new SslClientAuthenticationOptions
+            await secured.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions
+                {
+                    ClientCertificateContext = set.Context,
+                    AllowTlsResume = false,
+                    RemoteCertificateValidationCallback = (_, presented, chain, _) =>
                     {
-                        ClientCertificateContext = set.Context,
-                        AllowTlsResume = false,
-                        RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                        // The exception of a failed handshake lacks the reason, so it is kept for the log.
+                        error = set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
+                        if (error is null)
                         {
-                            // The exception of a failed handshake lacks the reason, so it is kept for the log.
-                            error =
-                                set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
-                            if (error is null)
-                            {
-                                _admitted.Add(
-                                    set,
-                                    presented!,
-                                    chain,
-                                    () => connection.CanRead,
-                                    () => Close(connection)
-                                );
-                            }
+                            _admitted.Add(set, presented!, chain, () => connection.CanRead, () => Close(connection));
+                        }
 
-                            return error is null;
-                        },
+                        return error is null;
                     },
-                    token
-                )
-                .ConfigureAwait(false);
+                },
+                token
+            );
             return secured;
         }
         catch (AuthenticationException rejected)
         {
-            await secured.DisposeAsync().ConfigureAwait(false);
+            await secured.DisposeAsync();
             throw new IOException(LogRejection(to.Id, error) ?? OneLine.Of(rejected), rejected);
         }
         catch
         {
-            await secured.DisposeAsync().ConfigureAwait(false);
+            await secured.DisposeAsync();
             throw;
         }
     }

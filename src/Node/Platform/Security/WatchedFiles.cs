@@ -38,11 +38,9 @@ internal sealed partial class WatchedFiles<T>
     private string? _lastReason;
 
     /// <summary>Reads the files.</summary>
-    /// <param name="files">The files.</param>
     /// <param name="read">
     /// Parses their contents, or throws an <see cref="InvalidDataException"/> that names the file.
     /// </param>
-    /// <param name="time">The clock.</param>
     /// <param name="log">Gets a warning if a change can't be used.</param>
     /// <param name="validateChange">
     /// Returns why the current value must not be replaced by a new one; null if it may.

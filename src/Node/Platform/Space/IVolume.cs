@@ -20,6 +20,5 @@ public sealed class FolderVolume(string folder) : IVolume
     // On Unix the folder itself is queried, so that a project quota applies too. On Windows its drive is.
     private readonly DriveInfo _drive = new(OperatingSystem.IsWindows() ? Path.GetPathRoot(folder)! : folder);
 
-    /// <inheritdoc/>
     public VolumeSpace Read() => new(_drive.TotalSize, _drive.AvailableFreeSpace);
 }

@@ -46,7 +46,6 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// <param name="rows">The name of the folder in it that holds the rows now.</param>
     /// <param name="reserve">How many bytes are to stay free; null for <see cref="Reserve.Default"/>.</param>
     /// <param name="volume">The disk it is on.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
     public NodeSpace(
         string node,
@@ -120,7 +119,6 @@ public sealed partial class NodeSpace : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

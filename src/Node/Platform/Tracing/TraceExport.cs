@@ -31,7 +31,6 @@ internal sealed class TraceExport : IDisposable
     /// <summary>Starts the export.</summary>
     /// <param name="options">The node's options, with <see cref="NodeOptions.Otlp"/>.</param>
     /// <param name="log">Gets warnings about failures.</param>
-    /// <param name="time">The clock.</param>
     public static TraceExport Start(NodeOptions options, ILogger log, TimeProvider time)
     {
         var otlp = options.Otlp!;
@@ -63,7 +62,6 @@ internal sealed class TraceExport : IDisposable
         return new TraceExport(builder.Build(), watch);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _provider.Shutdown((int)_stopTimeout.TotalMilliseconds);

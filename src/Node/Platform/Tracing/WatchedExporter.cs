@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Platform.Tracing;
 /// </summary>
 internal sealed class WatchedExporter(OtlpExporterOptions options, ExportWatch watch) : OtlpTraceExporter(options)
 {
-    /// <inheritdoc/>
     public override ExportResult Export(in Batch<Activity> activityBatch)
     {
         var count = activityBatch.Count;
@@ -34,7 +33,6 @@ internal sealed class WatchedQueue(
         options.MaxExportBatchSize
     )
 {
-    /// <inheritdoc/>
     public override void OnEnd(Activity data)
     {
         // The base class queues only the spans that were sampled.

@@ -19,7 +19,6 @@ internal sealed class DropBarrier(LeaderlessServices services)
     /// Its last layout (the owners of each partition); null for a table that all voters store.
     /// </param>
     /// <param name="timeoutForAll">How long to wait for all members.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>Whether a majority rejects the table.</returns>
     public async Task<bool> WaitAsync(
         long table,
@@ -50,7 +49,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
             }
         }
 
-        await polling.CancelAsync().ConfigureAwait(false);
+        await polling.CancelAsync();
         return ownerSets.TrueForAll(MajorityRejects);
 
         bool MajorityRejects(string[] owners) => owners.Count(Rejects) > owners.Length / 2;
@@ -80,7 +79,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
             if (node == services.Options.Node)
             {
                 // This node rejects the table already. Store the drop, so that it still does after a crash.
-                await services.Local.PersistDropAsync(table).WaitAsync(cancellation).ConfigureAwait(false);
+                await services.Local.PersistDropAsync(table).WaitAsync(cancellation);
                 return true;
             }
 
@@ -92,14 +91,13 @@ internal sealed class DropBarrier(LeaderlessServices services)
                         ReplicaRequest.ForTable(ReplicaRequestKind.Read, table),
                         PeerChannel.CopyReads
                     )
-                    .WaitAsync(cancellation)
-                    .ConfigureAwait(false);
+                    .WaitAsync(cancellation);
                 if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
                 {
                     return true;
                 }
 
-                await Task.Delay(_pollInterval, services.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, cancellation);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

@@ -162,8 +162,7 @@ internal sealed partial class Gossip
             // The callback runs just before the write, so that an older state never replaces a newer one.
             await local
                 .Open()
-                .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded])
-                .ConfigureAwait(false);
+                .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded]);
             // Also record outside the folder that this node has served its tables, unlike those of a copied folder.
             local.RecordHistory(history);
             _persisted = snapshot;
@@ -172,7 +171,7 @@ internal sealed partial class Gossip
 
         if (IsFirstPeerContactStored(snapshot))
         {
-            await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
+            await local.Open().RecordPeerMetAsync();
         }
     }
 

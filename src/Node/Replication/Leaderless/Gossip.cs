@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// overlap, so such a node learns of the change from some response, and repeats its request.
 /// <c>Gossip.Folder.cs</c> loads and stores the state, and judges a folder that is old or from before a recovery.
 /// </remarks>
-/// <param name="options">The settings.</param>
 /// <param name="nodes">The members according to this node's Raft log.</param>
 /// <param name="tables">The table definitions, which learn of the drops that the folder has stored.</param>
 /// <param name="local">Opens this node's replica.</param>

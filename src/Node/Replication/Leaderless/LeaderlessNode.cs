@@ -35,11 +35,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     private readonly LeavingGate _leaving;
 
     /// <summary>Creates the components, and starts the background loop.</summary>
-    /// <param name="options">The settings.</param>
     /// <param name="nodes">The members that store replicas, and the connections to them.</param>
     /// <param name="store">The state machine, which has the table definitions.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">Where it logs.</param>
     public LeaderlessNode(
         LeaderlessOptions options,
         IReplicaNodes nodes,
@@ -240,21 +237,19 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Whether the cluster has a table without a leader.</summary>
     public bool HasTables => Tables.Leaderless.Count > 0;
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _store.DefinitionsChanged = null;
         _nodes.ReplicaHandler = null;
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
-        await WaitForQueuedWritesAsync().ConfigureAwait(false);
+        await WaitForQueuedWritesAsync();
         await _handOff.DisposeAsync();
         await _local.DisposeAsync();
     }
 
     /// <summary>Starts reading the rows of all tables without a leader for a backup.</summary>
     /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
-    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
     public Task<IReplicaRows?> StartBackupAsync(bool isLocal, CancellationToken stop) =>

@@ -76,12 +76,12 @@ internal sealed record LeaderlessServices(
     {
         // A folder that was rolled back would serve old rows as current. So after a start, wait briefly for the first
         // exchange with the members that remember how far this node had written (the greeting), which reveals that.
-        await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
-        var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
+        await Witnesses.WaitForGreetingAsync(cancellation);
+        var replica = await Local.OpenAsync(table.Created);
 
         // A recovery starts a new history of the cluster, which may lack this table. The folder notices that only by
         // the id of the history that it has stored, so that must be on disk before any row. Usually it already is.
-        await Gossip.PersistHistoryAsync().ConfigureAwait(false);
+        await Gossip.PersistHistoryAsync();
         return replica;
     }
 

@@ -62,11 +62,9 @@ internal sealed class ReplicaBackup : IReplicaRows
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
     /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
-    /// <param name="services">The shared services.</param>
     /// <param name="pages">Reads pages from the replicas.</param>
     /// <param name="server">Sends requests to any replica.</param>
     /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
-    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
     public static async Task<IReplicaRows?> StartAsync(
@@ -84,7 +82,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
 
         // After a start, other members must first have had the chance to detect that this folder was rolled back.
-        await services.Witnesses.WaitForGreetingAsync(stop).ConfigureAwait(false);
+        await services.Witnesses.WaitForGreetingAsync(stop);
 
         // A folder from before a recovery or a restore is unusable until it is known which of its tables remain.
         if (services.Gossip.FormerHistory is not null)
@@ -97,11 +95,11 @@ internal sealed class ReplicaBackup : IReplicaRows
         {
             if (Partitions.IsPlaced(table))
             {
-                await backup.CheckOwnersAsync(table, stop).ConfigureAwait(false);
+                await backup.CheckOwnersAsync(table, stop);
             }
             else
             {
-                await backup.CheckVotersAsync(tableIndex, stop).ConfigureAwait(false);
+                await backup.CheckVotersAsync(tableIndex, stop);
             }
         }
 
@@ -111,7 +109,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// <summary>Reads and encodes the rows, a page at a time. A page is valid until the next is requested.</summary>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
-        var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
+        var responses = await Task.WhenAll(_pings).WaitAsync(stop);
         var now = SlowestClockOf(responses);
         var output = new ArrayBufferWriter<byte>();
         foreach (var (tableIndex, table) in _tables.Index())
@@ -122,7 +120,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 var reading = Partitions.IsPlaced(table)
                     ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
                     : ReadFromVotersAsync(table, remaining, CountUsableReplicas(tableIndex), stop);
-                var page = await reading.ConfigureAwait(false);
+                var page = await reading;
                 output.ResetWrittenCount();
                 foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
                 {
@@ -153,7 +151,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 FileShare.Read,
                 FileBufferBytes
             );
-            await foreach (var page in ReadAsync(stop).ConfigureAwait(false))
+            await foreach (var page in ReadAsync(stop))
             {
                 if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
                 {
@@ -164,10 +162,10 @@ internal sealed class ReplicaBackup : IReplicaRows
                     );
                 }
 
-                await file.WriteAsync(page, stop).ConfigureAwait(false);
+                await file.WriteAsync(page, stop);
             }
 
-            await file.FlushAsync(stop).ConfigureAwait(false);
+            await file.FlushAsync(stop);
             return new ReplicasFile(path, file.Length);
         }
         catch
@@ -181,7 +179,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     private async Task CheckOwnersAsync(Table table, CancellationToken stop)
     {
         var emptyRange = StorageKeyRange.Of(table.Created) with { To = StorageKeys.Of(table.Created, []) };
-        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop).ConfigureAwait(false);
+        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop);
     }
 
     /// <summary>
@@ -192,7 +190,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
         {
-            await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
+            await Task.WhenAny(pending).WaitAsync(stop);
         }
 
         ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
@@ -229,9 +227,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         // its error is ignored, because ThrowIfTooFew decides how many replicas are enough.
         var r = Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length);
         var options = new RowOptions(R: r, Sloppy: true);
-        var (replicaPages, _) = await _pages
-            .ReadFromQuorumAsync(table, range, options, reservation: null, stop)
-            .ConfigureAwait(false);
+        var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);
         var pages = replicaPages ?? [];
         stop.ThrowIfCancellationRequested();
         ThrowIfTooFew(table, pages.Count);
@@ -268,7 +264,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     )
     {
         var page = new PlacedPage(_services, _server, table, range, options);
-        await page.ReadAsync(reservation: null, stop).ConfigureAwait(false);
+        await page.ReadAsync(reservation: null, stop);
         stop.ThrowIfCancellationRequested();
         ThrowIfDropped(table);
 

@@ -18,7 +18,6 @@ internal static class ReplicaFrames
 
     /// <summary>Writes a frame of requests.</summary>
     /// <param name="gossipState">The sender's <see cref="GossipState"/>.</param>
-    /// <param name="requests">The requests.</param>
     public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaRequest> requests)
     {
         var length = Frame.HeadLength + PrefixLengthOf(gossipState);

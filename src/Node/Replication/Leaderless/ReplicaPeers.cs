@@ -37,7 +37,6 @@ internal sealed class ReplicaPeers(
 
     /// <summary>Sends a request to another replica.</summary>
     /// <param name="node">The other node.</param>
-    /// <param name="request">The request.</param>
     /// <param name="channel">The connection to use; by default the one for background work.</param>
     /// <param name="keepsRecord">
     /// If false, the returned record is cut to one byte. That saves memory for a caller that only needs to know whether
@@ -61,8 +60,6 @@ internal sealed class ReplicaPeers(
 
     /// <summary>Sends many requests to another replica, batched into few frames.</summary>
     /// <param name="node">The other node.</param>
-    /// <param name="requests">The requests.</param>
-    /// <param name="stop">Cancels the wait.</param>
     /// <param name="channel">The connection to use.</param>
     /// <param name="keepsRecords">
     /// If false, each returned record is cut to one byte, as in <see cref="RequestAsync"/>. A page of short local rows
@@ -84,8 +81,7 @@ internal sealed class ReplicaPeers(
                     (request, at) => RequestAsync(node, request, channel, keepsRecords, isUrgent: at == all.Count - 1)
                 )
             )
-            .WaitAsync(stop)
-            .ConfigureAwait(false);
+            .WaitAsync(stop);
         return Array.TrueForAll(responses, response => response is { IsAccepted: true })
             ? Array.ConvertAll(responses, response => response!.Value)
             : null;

@@ -83,14 +83,14 @@ internal sealed partial class ReplicaServer
                 // Finish the queued writes, so that a comparison which follows sees them. The reply has two values:
                 // this node's time, for tombstone sweeps, and whether it has yet to deliver rows to the voters. The
                 // leader does not remove a learner before that delivery.
-                await replica.DrainAsync().ConfigureAwait(false);
+                await replica.DrainAsync();
                 return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
             case ReplicaRequestKind.Fence:
                 // A new owner is about to fetch a partition, and sends the layout with its move. Store that, so that
                 // later writers learn of the move, and finish the earlier writes, so that the fetch sees them.
                 services.Layouts.Learn(table, request.Record.Span);
-                await services.Layouts.PersistAsync(table).ConfigureAwait(false);
-                await replica.DrainAsync().ConfigureAwait(false);
+                await services.Layouts.PersistAsync(table);
+                await replica.DrainAsync();
                 return ReplicaResponse.Stored;
             case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
                 // Start fetching or comparing a partition in the background, or return that job's result.
@@ -106,9 +106,9 @@ internal sealed partial class ReplicaServer
                 return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
                 // An operator has accepted the loss of rows, so this replica counts for reads again.
-                await replica
-                    .ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables)
-                    .ConfigureAwait(false);
+                await replica.ChangeTablesAsync(tables =>
+                    tables.Has(table) ? tables.With(table, Completeness.Complete) : tables
+                );
                 return ReplicaResponse.Stored;
             case ReplicaRequestKind.IsCaughtUp or ReplicaRequestKind.PrepareVoteChange:
                 return RespondWhetherReady(request.Kind, table);

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// other nodes, or directly from this node. All writes of a frame are applied together, and share one sync. This file
 /// handles frames; <c>ReplicaServer.Requests.cs</c> has the single kinds of requests.
 /// </summary>
-/// <param name="services">The shared services.</param>
 /// <param name="antiEntropy">Knows which comparisons have finished.</param>
 /// <param name="transition">Prepares for gaining or losing the vote.</param>
 /// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
@@ -35,8 +34,8 @@ internal sealed partial class ReplicaServer(
 
         // A frame starts with its sender's gossip state (the members and sweeps that it knows) and identity. The guard
         // throws if they show that this folder must not serve, as one from before a recovery.
-        var sender = await services.Guard.ReceiveAsync(senderState).ConfigureAwait(false);
-        var responses = await ServeAsync(requests, TablesThatAbandoned(sender, senderState)).ConfigureAwait(false);
+        var sender = await services.Guard.ReceiveAsync(senderState);
+        var responses = await ServeAsync(requests, TablesThatAbandoned(sender, senderState));
 
         // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
         // change may have scanned past these rows before they were written. The sender then learns of the change from
@@ -65,9 +64,7 @@ internal sealed partial class ReplicaServer(
     {
         if (node != services.Options.Node)
         {
-            return await services
-                .Peers.RequestAllAsync(node, requests, stop, channel, keepsRecords)
-                .ConfigureAwait(false);
+            return await services.Peers.RequestAllAsync(node, requests, stop, channel, keepsRecords);
         }
 
         // A folder from before a recovery serves nothing until this node knows which of its tables still exist.
@@ -76,7 +73,7 @@ internal sealed partial class ReplicaServer(
             return null;
         }
 
-        var responses = await ServeAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
+        var responses = await ServeAsync([.. requests], abandonedTables: []);
 
         // Callers check which disk has responded. These responses came in no frame, so add this disk's id here.
         return Array.TrueForAll(responses, response => response.IsAccepted)
@@ -115,7 +112,7 @@ internal sealed partial class ReplicaServer(
     private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] abandonedTables)
     {
         // Store the received gossip state first. A tombstone sweep takes a response as proof that it is on this disk.
-        await services.Gossip.PersistAsync().ConfigureAwait(false);
+        await services.Gossip.PersistAsync();
         var responses = new ReplicaResponse[requests.Length];
         var writes = new List<ReplicaWrite>();
         var merges = new List<(int At, IncomingMerge Merge)>();
@@ -137,7 +134,7 @@ internal sealed partial class ReplicaServer(
             if (services.Tables.IsDropped(table))
             {
                 // Store the drop first, so that the replica still rejects the table after a restart.
-                await services.Local.PersistDropAsync(table).ConfigureAwait(false);
+                await services.Local.PersistDropAsync(table);
                 responses[at] = ReplicaResponse.Reject(ReplicaRejection.TableDropped);
                 continue;
             }
@@ -148,7 +145,7 @@ internal sealed partial class ReplicaServer(
                 continue;
             }
 
-            var replica = await services.Local.OpenAsync(table).ConfigureAwait(false);
+            var replica = await services.Local.OpenAsync(table);
             if (request.Kind == ReplicaRequestKind.Write)
             {
                 // The merge runs below, with all other writes.
@@ -179,14 +176,14 @@ internal sealed partial class ReplicaServer(
             var response =
                 request.Kind == ReplicaRequestKind.Read
                     ? Read(replica, request)
-                    : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
+                    : await ServeQueryAsync(replica, table, request);
             responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
 
             // A response that did not fit counts too, so the later queries are rejected without being served.
             responseBytes += response.Record.Length;
         }
 
-        await services.Local.Open().ApplyAsync(writes).ConfigureAwait(false);
+        await services.Local.Open().ApplyAsync(writes);
 
         // The response to a write is known only after its record was merged with the stored one.
         foreach (var (at, merge) in merges)

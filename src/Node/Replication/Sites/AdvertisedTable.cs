@@ -6,7 +6,6 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>A shared table, as a site advertises it in each page.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Definition">Its stored definition.</param>
 /// <param name="Revision">The revision of that definition.</param>
 /// <param name="CopiedRequesterBase">

@@ -49,7 +49,6 @@ internal sealed class ChangeChunks(long maxBytes)
 
     /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
     /// <param name="rows">The local rows.</param>
-    /// <param name="change">The change.</param>
     /// <param name="record">The change's decoded record: the row's key and versions.</param>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {

@@ -28,7 +28,6 @@ internal sealed class DefinitionChooser(LocalSite local)
     public void ClearCache() => _settled.Clear();
 
     /// <summary>Returns the definition to store here; null if the current one stays.</summary>
-    /// <param name="name">The table's name.</param>
     /// <param name="localTable">The table here; null for none.</param>
     /// <param name="remote">Its definition at the other site.</param>
     /// <param name="self">This site.</param>

@@ -31,7 +31,6 @@ internal static partial class IncomingChanges
         Parse(changes, static list => SiteChange.ReadAll(list).ToList());
 
     /// <summary>Reads and validates one change of a row.</summary>
-    /// <param name="change">The change.</param>
     /// <param name="table">Its table, as it is defined here.</param>
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
     /// <param name="rows">A read view.</param>

@@ -45,7 +45,6 @@ internal sealed partial record LocalSite
     /// <param name="site">The site's new row, with the revision at which it was read.</param>
     /// <param name="changes">The changes, of any length.</param>
     /// <param name="tables">The definitions that they were checked against.</param>
-    /// <param name="stop">Cancels the wait.</param>
     /// <returns>The row with its new revision.</returns>
     public Task<SiteRow> ApplyAsync(
         SiteRow site,

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Replication.Sites;
 /// older than the retained history, because nothing else could free their space.
 /// </summary>
 /// <param name="consensus">Proposes the removals.</param>
-/// <param name="store">The rows.</param>
 /// <param name="time">Schedules the checks.</param>
 internal sealed class LostVersionRetention(IProposer consensus, IStateMachine store, TimeProvider time)
 {

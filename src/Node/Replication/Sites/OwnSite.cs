@@ -6,7 +6,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Id">The origin that its writes are stamped with, unless it uses a spare origin.</param>
 /// <param name="Lineage">
 /// Its first id, which distinguishes a restored site from another cluster of the same name.

@@ -62,7 +62,6 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         return _joiner.Add(_bytes.WrittenSpan, IsAtEnd);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _body.Dispose();

@@ -143,7 +143,6 @@ internal sealed record PageHead(
 internal sealed record OtherSharing(ulong Base, long Edition);
 
 /// <summary>A table that a site has left.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="RequesterBase">The id (base origin) of its sharing at the requesting site.</param>
 internal sealed record LeftTable(string Name, [property: JsonPropertyName("base")] ulong RequesterBase)
 {

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The HTTP client for requests to other sites. It adds the token and certificate that they require, and remembers
 /// which addresses have failed.
 /// </summary>
-/// <param name="options">The node's options.</param>
 /// <param name="time">Measures timeouts.</param>
 internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
 {
@@ -74,7 +73,6 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     /// <summary>Requests a page of changes from a site.</summary>
     /// <param name="self">This cluster.</param>
-    /// <param name="site">The site's name.</param>
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The query string that selects the page.</param>
     /// <param name="options">What else the page may have.</param>
@@ -83,7 +81,6 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// link takes its time.
     /// </param>
     /// <param name="body">Takes ownership of the response. The caller reads the remaining changes from it.</param>
-    /// <param name="stop">Cancels the request.</param>
     public async Task<SitePage> GetPageAsync(
         OwnSite self,
         string site,
@@ -131,7 +128,6 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         return page with { Head = _tableLists.FromDelta(site, cachedList, page.Head) };
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
     private static SocketsHttpHandler CreateHandler(NodeOptions options) =>

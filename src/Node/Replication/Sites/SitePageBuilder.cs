@@ -49,7 +49,6 @@ internal sealed partial class SitePageBuilder
     /// <param name="self">This cluster.</param>
     /// <param name="requester">The local row about the requesting site: how far this site has replicated it.</param>
     /// <param name="requesterId">The id that the requesting site has sent with its request.</param>
-    /// <param name="clock">The cluster's clock.</param>
     public SitePageBuilder(
         IRowReader rows,
         Definitions definitions,
@@ -108,7 +107,6 @@ internal sealed partial class SitePageBuilder
     /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
     /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
     /// <param name="definitions">Finds tables.</param>
-    /// <param name="clock">The cluster's clock.</param>
     private PageHead BuildHead(
         OwnSite self,
         SiteRow pulled,
@@ -188,8 +186,6 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
     /// <param name="kind">The kind of the change.</param>
-    /// <param name="table">The row's table.</param>
-    /// <param name="record">The record.</param>
     /// <param name="previous">The row's previous record, if a delta against it may be sent instead.</param>
     private void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
     {

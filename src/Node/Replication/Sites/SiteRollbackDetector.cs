@@ -32,7 +32,6 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
     /// replace the id in the request; an older release sends null.
     /// </param>
-    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Whether it was rolled back.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
     public async ValueTask<bool> TakeNewIdIfRolledBackAsync(

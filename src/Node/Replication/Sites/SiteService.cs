@@ -38,7 +38,6 @@ internal sealed partial class SiteService : IAsyncDisposable
     private readonly Task _run;
 
     /// <param name="local">This cluster.</param>
-    /// <param name="options">The node's options.</param>
     /// <param name="log">Where the state of the links is reported.</param>
     public SiteService(LocalSite local, NodeOptions options, ILogger log)
     {
@@ -150,7 +149,6 @@ internal sealed partial class SiteService : IAsyncDisposable
         return found;
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();

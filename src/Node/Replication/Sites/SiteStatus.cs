@@ -1,7 +1,6 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>The status of another site, as the leader knows it.</summary>
-/// <param name="Row">Its row.</param>
 /// <param name="Link">The replication from that site to this one.</param>
 /// <param name="Backlog">What that site has yet to confirm of this one's changes.</param>
 /// <param name="Tables">The tables that are shared with it.</param>

@@ -110,7 +110,6 @@ internal sealed partial class SiteWarnings(
     }
 
     /// <summary>The warnings about a site's version and clock.</summary>
-    /// <param name="site">The site's name.</param>
     /// <param name="pageFormat">The newest page format that it accepts. The third comes with state version 6.</param>
     /// <param name="historyAhead">
     /// How far the time of its log is ahead of its clock. The log's time never runs backwards, so it stays ahead after

@@ -79,7 +79,6 @@ internal sealed class JsonDump : IDump, IDisposable
         _output.WriteByte((byte)'\n');
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     private void Write(LogFinding.Written written, Replaced? replaces, string? malformed)

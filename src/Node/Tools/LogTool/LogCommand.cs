@@ -15,8 +15,6 @@ internal static class LogCommand
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>log</c>.</param>
-    /// <param name="output">Standard output.</param>
-    /// <param name="error">Standard error.</param>
     /// <param name="isClosed">Returns whether the reader of the output has closed it.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static int Run(ReadOnlySpan<string> words, Stream output, TextWriter error, Func<bool> isClosed)

@@ -46,7 +46,7 @@ internal sealed class ArchiveReading(
             try
             {
                 chain = Plan(files, files == history ? target : fixedTarget);
-                return await run(chain).ConfigureAwait(false);
+                return await run(chain);
             }
             catch (Exception failed) when (FileAtFault(failed) is { } file)
             {
@@ -55,7 +55,7 @@ internal sealed class ArchiveReading(
                 _nodesWithUnusable.Add(file.Prefix);
                 if (listAll is not null && OtherFilesThatReach(fixedTarget) is null)
                 {
-                    (history, listAll) = (await listAll().ConfigureAwait(false), null);
+                    (history, listAll) = (await listAll(), null);
                 }
 
                 if (fruitless == MaxFruitlessAttempts || OtherFilesThatReach(fixedTarget) is not { } others)
@@ -70,7 +70,7 @@ internal sealed class ArchiveReading(
             catch (BackupException unfit) when (unfit.ExitCode == ExitCode.Usage && listAll is not null)
             {
                 // An older full backup may fit the keys or the time.
-                (history, listAll) = (await listAll().ConfigureAwait(false), null);
+                (history, listAll) = (await listAll(), null);
                 files = _unusable.Count == 0 ? history : history.Without(IsUnusable);
             }
         }

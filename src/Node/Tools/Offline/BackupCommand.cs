@@ -53,8 +53,6 @@ internal static partial class BackupCommand
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>backup</c>.</param>
-    /// <param name="output">Standard output.</param>
-    /// <param name="error">Standard error.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
@@ -99,7 +97,7 @@ internal static partial class BackupCommand
         var message = "";
         try
         {
-            return await run().ConfigureAwait(false);
+            return await run();
         }
         catch (BackupException damaged)
         {
@@ -251,7 +249,7 @@ internal static partial class BackupCommand
         TextWriter error
     )
     {
-        var (problem, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
+        var (problem, restored) = await restore.RunAsync(chain);
         if (problem is not null)
         {
             error.WriteLine($"raftcluster-node: {problem.Message}");

@@ -33,7 +33,6 @@ internal sealed class BackupLocation : IDisposable
     private readonly string? _history;
 
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
-    /// <param name="arguments">The command's arguments.</param>
     /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
     /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
     public BackupLocation(OfflineArguments arguments, TextWriter error)
@@ -115,11 +114,11 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError($"{_arguments.Positional[0]} is neither a folder nor the URL of an archive");
         }
 
-        var all = await ListAsync(HistoryFolder, start: null).ConfigureAwait(false);
+        var all = await ListAsync(HistoryFolder, start: null);
         if (HistoryFolder is not null && all.Count == 0)
         {
             // The error names the histories that there are.
-            all = await ListAsync(history: null, start: null).ConfigureAwait(false);
+            all = await ListAsync(history: null, start: null);
         }
 
         if (all.Count == 0 && _store is S3Store { NearbyArchive: { } nearby })
@@ -143,8 +142,7 @@ internal sealed class BackupLocation : IDisposable
         var address = _singleFileUrl ?? throw UsageError($"{_store.Location} is an archive: name one file in it");
         var found = await _store
             .ListAsync(address.Split('/')[^2], start: null, default)
-            .FirstOrDefaultAsync(file => file.Address == address)
-            .ConfigureAwait(false);
+            .FirstOrDefaultAsync(file => file.Address == address);
         return [InputOf(found ?? throw new FileNotFoundException(null, address))];
     }
 
@@ -157,21 +155,21 @@ internal sealed class BackupLocation : IDisposable
     {
         if (!IsArchive)
         {
-            var files = await NamedFilesAsync().ConfigureAwait(false);
-            return await run(BackupChain.OfFiles(files, target)).ConfigureAwait(false);
+            var files = await NamedFilesAsync();
+            return await run(BackupChain.OfFiles(files, target));
         }
 
-        var (history, isWhole) = await ListRecentAsync(target).ConfigureAwait(false);
-        history ??= await ListOneAsync().ConfigureAwait(false);
-        return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn)
-            .RunAsync(run, listAll: isWhole ? null : ListOneAsync)
-            .ConfigureAwait(false);
+        var (history, isWhole) = await ListRecentAsync(target);
+        history ??= await ListOneAsync();
+        return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn).RunAsync(
+            run,
+            listAll: isWhole ? null : ListOneAsync
+        );
     }
 
     /// <summary>The way to read a listed file.</summary>
     public BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
 
-    /// <inheritdoc/>
     public void Dispose() => _store?.Dispose();
 
     private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
@@ -182,7 +180,7 @@ internal sealed class BackupLocation : IDisposable
 
     private async Task<ArchivedHistory> ListOneAsync()
     {
-        var histories = await ListAsync().ConfigureAwait(false);
+        var histories = await ListAsync();
         return histories is [var history]
             ? history
             : throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
@@ -201,7 +199,7 @@ internal sealed class BackupLocation : IDisposable
         foreach (var start in canSkip ? starts : [])
         {
             // The first page of each node is always fetched, so even a history without recent files shows.
-            if (await ListAsync(HistoryFolder, start).ConfigureAwait(false) is not [var seen])
+            if (await ListAsync(HistoryFolder, start) is not [var seen])
             {
                 break;
             }
@@ -225,7 +223,7 @@ internal sealed class BackupLocation : IDisposable
     {
         var files = new List<ArchivedFile>();
         var texts = new HashSet<string>();
-        await foreach (var file in _store!.ListAsync(history, start, default).ConfigureAwait(false))
+        await foreach (var file in _store!.ListAsync(history, start, default))
         {
             files.Add(
                 file with

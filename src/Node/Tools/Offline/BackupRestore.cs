@@ -78,7 +78,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         using var unfinished = new UnfinishedFolder(data, existed);
         using (folder)
         {
-            var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
+            var restored = await BuildFolderAsync(chain, folder!);
             var site = RestoredSite.Finish(data, StorePointer.First.Folder, restored.Identity, ReplacesSite);
             restored = restored with { Site = site, Subscriptions = CountSubscriptions(data) };
 
@@ -86,9 +86,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             // restore there are none.
             new ReplicaLineage(Recovery.IdOf(restored.Identity), Ancestors: []).Save(folder!.Path);
             using var audit = AuditLog.Of(data, Node);
-            await audit
-                .RecordAsync(AuditAction.OfUser("restore", json => WriteAuditDetails(json, restored)))
-                .ConfigureAwait(false);
+            await audit.RecordAsync(AuditAction.OfUser("restore", json => WriteAuditDetails(json, restored)));
 
             // The identity is written last. Only with it can a node start on the folder.
             fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
@@ -136,7 +134,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         // 4. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
-        await CreateLogAsync(log, start, last.CurrentTerm).ConfigureAwait(false);
+        await CreateLogAsync(log, start, last.CurrentTerm);
         var pointer = new StorePointer(
             StorePointer.First.Folder,
             start.Index,
@@ -211,7 +209,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         );
         if (start.Index > 0)
         {
-            await log.ResetAsync(start.Index, start.Term).ConfigureAwait(false);
+            await log.ResetAsync(start.Index, start.Term);
         }
     }
 

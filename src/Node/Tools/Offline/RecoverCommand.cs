@@ -30,8 +30,6 @@ internal static class RecoverCommand
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>recover</c>.</param>
-    /// <param name="output">Standard output.</param>
-    /// <param name="error">Standard error.</param>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {

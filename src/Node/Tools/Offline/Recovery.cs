@@ -240,15 +240,17 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         }
 
         // There is no node to stop here, so a failure is only thrown to the caller.
-        await using var storage = await NodeStorage
-            .OpenAsync(chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
-            .ConfigureAwait(false);
+        await using var storage = await NodeStorage.OpenAsync(
+            chosen.Path,
+            [MemberAt(identity.Node, identity.Http, identity.Peer)],
+            stop: static (_, _) => { }
+        );
 
         // Apply the rest of the log. The revision that this reaches is the fork.
         RevisionRaise.ApplyRest(storage.Rows, storage.Log);
         lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
         var stateVersion = storage.Newest.Configuration.StateVersion;
-        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now).ConfigureAwait(false);
+        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
     }
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>

@@ -10,7 +10,6 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>A table without a leader, as restored from backups.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Rows">How many rows it had when its backup was made.</param>
 /// <param name="File">That backup; null when none has the table's rows.</param>
 internal sealed record RestoredTable(string Name, long Rows, string? File)

@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>The site that a restored or recovered cluster was, if it had links to other sites.</summary>
-/// <param name="Name">The site's name.</param>
 /// <param name="Connects">Whether its links resume at the start. Otherwise they wait for an operator.</param>
 internal sealed record RestoredSite(string Name, bool Connects)
 {

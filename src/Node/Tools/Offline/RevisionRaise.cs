@@ -51,7 +51,6 @@ internal static class RevisionRaise
     private const int ReadBytes = 4 << 20;
 
     /// <summary>Reads the switches, which exclude each other.</summary>
-    /// <param name="arguments">The command's arguments.</param>
     /// <param name="raises">Whether to raise; null if neither switch is given.</param>
     /// <returns>A usage error, or null.</returns>
     public static string? Read(OfflineArguments arguments, out bool? raises)
@@ -112,7 +111,6 @@ internal static class RevisionRaise
     }
 
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
-    /// <param name="rows">The rows.</param>
     /// <param name="log">Their log, all of which is treated as committed.</param>
     /// <param name="raises">Whether to raise.</param>
     /// <param name="stateVersion">The cluster's state version.</param>
@@ -133,7 +131,7 @@ internal static class RevisionRaise
             // Rows without any entry have term 0, but an entry needs at least term 1.
             var term = Math.Max(1, rows.Applied.Term);
             var index = log.Append(term, LogEntryKind.Command, entry);
-            _ = await log.SyncAsync(index).ConfigureAwait(false);
+            _ = await log.SyncAsync(index);
             _ = rows.Apply(index, term, entry);
         }
 

@@ -40,7 +40,6 @@ internal sealed class UnfinishedFolder : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         try

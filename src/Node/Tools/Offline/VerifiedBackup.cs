@@ -38,7 +38,6 @@ internal static class VerifiedBackup
     /// <param name="isQuick">Whether to verify only the checksums.</param>
     /// <param name="scratch">The folder in which to assemble the rows; null for the system's temporary folder.</param>
     /// <param name="asJson">Whether to print JSON.</param>
-    /// <param name="output">The output.</param>
     /// <exception cref="BackupException">Something is damaged.</exception>
     /// <exception cref="StorageException">Something is damaged, or the disk failed.</exception>
     public static void Run(BackupChain chain, bool isQuick, string? scratch, bool asJson, TextWriter output)

@@ -98,7 +98,6 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     }
 
     /// <summary>Applies an entry of the log.</summary>
-    /// <param name="index">Its index.</param>
     /// <param name="entry">What <see cref="ReplicaEntry"/> wrote.</param>
     public void Apply(long index, ReadOnlySpan<byte> entry)
     {

@@ -16,10 +16,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// row has two branches, <c>{"x":2,"y":1}</c> and <c>{"x":1,"y":3}</c>, and readers see their join,
 /// <c>{"x":2,"y":3}</c>. If A's branch expires, they see B's alone.
 /// </remarks>
-/// <param name="Stamp">The write's stamp.</param>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
 /// <param name="Seen">The writes that it was built on. Whatever they added and the columns lack was removed.</param>
-/// <param name="Columns">The columns.</param>
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
     /// <summary>

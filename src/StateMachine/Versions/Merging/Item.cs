@@ -13,7 +13,6 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 /// <param name="source">An array that has the item, which must be valid.</param>
 /// <param name="start">The item's offset in it.</param>
-/// <param name="length">The item's length.</param>
 internal readonly struct Item(byte[] source, int start, int length)
 {
     /// <summary>No stored item is shorter, because each has a write.</summary>

@@ -144,7 +144,6 @@ public sealed class ReadContext
     public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
 
     /// <summary>Whether the client has read a cell.</summary>
-    /// <param name="column">The column's name.</param>
     /// <param name="item">The identity of the element or of the member's name; empty for a whole column.</param>
     /// <param name="value">The identity of the column's or member's value; empty for an element.</param>
     internal bool Has(string column, string item, string value) => _cells.Contains(HashOf(column, item, value));

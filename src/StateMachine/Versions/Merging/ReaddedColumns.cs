@@ -23,7 +23,6 @@ internal static class ReaddedColumns
     /// still knows the old rule, and writes a plain value at time 9. Neither has seen the other's write, so this gives
     /// 7 for A's column and 9 for B's. The later one wins, and the column keeps B's form.
     /// </remarks>
-    /// <param name="column">The column.</param>
     /// <param name="writerSeen">
     /// The version vector of the column's own writer. It filters out the parts of a sum that represent no write, such
     /// as its base.
@@ -47,7 +46,6 @@ internal static class ReaddedColumns
     }
 
     /// <summary>Converts a column that is stored in the form of another rule.</summary>
-    /// <param name="column">The column.</param>
     /// <param name="rule">Its current rule.</param>
     /// <param name="seed">
     /// The stamp for a plain value that is made from a sum, a set or a map, which no single write has produced. It is

@@ -112,7 +112,6 @@ public static class SumParts
     }
 
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
-    /// <param name="sum">The sum.</param>
     /// <param name="writers">Covers all writers that have a part in it.</param>
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {

@@ -3,7 +3,6 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>The part of a column's definition that a three-way merge needs.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Rule">How it is merged.</param>
 /// <param name="Kinds">The types that it allows: a bit for each <see cref="JsonValueKind"/>.</param>
 /// <param name="Earlier">The JSON value that rows from before the column was added show in it; empty for null.</param>

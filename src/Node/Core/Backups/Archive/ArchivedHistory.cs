@@ -19,7 +19,6 @@ internal sealed record RestorableRange(long From, long To, DateTimeOffset FromTi
             CultureInfo.InvariantCulture
         );
 
-    /// <inheritdoc/>
     public override string ToString() => $"revisions {From} to {To}, {Format(FromTime)} to {Format(ToTime)}";
 }
 
@@ -223,7 +222,6 @@ internal sealed class ArchivedHistory
         return new BackupException($"{problem}; {this}", ExitCode.Usage);
     }
 
-    /// <inheritdoc/>
     public override string ToString() =>
         $"{Name} has {(Ranges.Count == 0 ? "no full backup" : string.Join(", and ", Ranges))}";
 

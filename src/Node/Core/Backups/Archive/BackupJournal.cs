@@ -27,7 +27,6 @@ internal enum FileOrigin
 /// It names only the newest segments, so it does not grow with the archive's age. A segment that is left alone stands
 /// for its node's segments up to its revision. Any other older segment has no recorded origin.
 /// </remarks>
-/// <param name="dataFolder">The node's data folder.</param>
 internal sealed class BackupJournal(string dataFolder)
 {
     /// <summary>The name of the file.</summary>

@@ -11,7 +11,6 @@ internal static class BackupRetention
     /// <summary>Tells which files the node's retained full backups make unnecessary; null if none.</summary>
     /// <param name="files">The history's backups and each node's newest segment, from the oldest to the newest.</param>
     /// <param name="made">The full backup that the node has just made. It is one of the files.</param>
-    /// <param name="schedule">The node's schedule.</param>
     public static Func<ArchivedFile, bool>? Expired(
         List<ArchivedFile> files,
         ArchivedFile made,

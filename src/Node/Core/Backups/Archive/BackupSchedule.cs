@@ -31,7 +31,6 @@ internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
 
 /// <summary>The keys that a node encrypts its backups to.</summary>
 /// <param name="RecipientsFile">The file with the public keys.</param>
-/// <param name="DataFolder">The node's data folder.</param>
 internal sealed record BackupEncryption(string RecipientsFile, string DataFolder)
 {
     // The node can't read its backups, so it records which keys the last full one has.

@@ -103,19 +103,18 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Ends the tasks at a clean stop, and saves a last segment if the node makes segments.</summary>
     public async Task StopAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         if (_schedule.ArchiveEvery is not null)
         {
-            await _segments.SaveLastAsync().ConfigureAwait(false);
+            await _segments.SaveLastAsync();
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _running;
         _stopping.Dispose();
     }
 
@@ -131,18 +130,18 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
                 needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanWriteMarker;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
-                    await _archive.RefreshAsync(listsAll: false, token).ConfigureAwait(false);
+                    await _archive.RefreshAsync(listsAll: false, token);
                     _listedAt = _time.GetTimestamp();
                 }
 
-                await BackUpIfDueAsync(token).ConfigureAwait(false);
+                await BackUpIfDueAsync(token);
                 needsListing = false;
-                await WaitAsync(TimeUntilListing(), token).ConfigureAwait(false);
+                await WaitAsync(TimeUntilListing(), token);
             }
             catch (Exception failed) when (_archive.CanRetry(failed))
             {
                 needsListing = true;
-                await Task.Delay(ReportFailure(OneLine.Of(failed)), _time, token).ConfigureAwait(false);
+                await Task.Delay(ReportFailure(OneLine.Of(failed)), _time, token);
             }
             catch (Exception unexpected) when (!token.IsCancellationRequested)
             {
@@ -163,7 +162,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         using var limit = new TimeLimit(polls ? _pollInterval : pause, _time, token);
         try
         {
-            await _wakeUps.Reader.WaitToReadAsync(limit.Token).ConfigureAwait(false);
+            await _wakeUps.Reader.WaitToReadAsync(limit.Token);
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
@@ -184,7 +183,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
         // The attempt counts as failed until it has ended, because any step below may throw.
         _failedBackups++;
-        var made = await MakeAuditedAsync(needsFull, recipients, token).ConfigureAwait(false);
+        var made = await MakeAuditedAsync(needsFull, recipients, token);
         if (made.IsFull && recipients is not null)
         {
             _schedule.Encryption!.RecordFullBackup(recipients);
@@ -194,7 +193,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         LogMade(_log, made.IsFull ? "a full backup" : "an increment", made.Address, made.Revision, made.Bytes);
         if (made.IsFull)
         {
-            await RemoveExpiredAsync(made, token).ConfigureAwait(false);
+            await RemoveExpiredAsync(made, token);
         }
 
         _failedBackups = 0;
@@ -203,7 +202,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Removes the files that a new full backup makes unnecessary, once a listing shows that backup.</summary>
     private async Task RemoveExpiredAsync(ArchivedFile made, CancellationToken token)
     {
-        var files = await _archive.RefreshAsync(listsAll: true, token).ConfigureAwait(false);
+        var files = await _archive.RefreshAsync(listsAll: true, token);
         if (!files.Exists(file => file.Name == made.Name))
         {
             throw new IOException($"{made.Address} was stored, but is missing from the list of files");
@@ -214,7 +213,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             return;
         }
 
-        var (removed, failure) = await _archive.RemoveExpiredAsync(files, isExpired, token).ConfigureAwait(false);
+        var (removed, failure) = await _archive.RemoveExpiredAsync(files, isExpired, token);
         _source.UpdateReport(report => report with { RemovalError = failure });
         if (removed > 0)
         {
@@ -276,36 +275,32 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     {
         if (_audit is null)
         {
-            return await MakeAsync(needsFull, recipients, token).ConfigureAwait(false);
+            return await MakeAsync(needsFull, recipients, token);
         }
 
-        var entry = await _audit
-            .BeginAsync(AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _archive.Location)))
-            .ConfigureAwait(false);
+        var entry = await _audit.BeginAsync(
+            AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _archive.Location))
+        );
         ArchivedFile made;
         try
         {
-            made = await MakeAsync(needsFull, recipients, token).ConfigureAwait(false);
+            made = await MakeAsync(needsFull, recipients, token);
         }
         catch (Exception failed) when (failed is not OperationCanceledException)
         {
-            await _audit
-                .EndAsync(entry, AuditLog.NotApplied, json => json.WriteString("error", OneLine.Of(failed)))
-                .ConfigureAwait(false);
+            await _audit.EndAsync(entry, AuditLog.NotApplied, json => json.WriteString("error", OneLine.Of(failed)));
             throw;
         }
 
-        await _audit
-            .EndAsync(
-                entry,
-                AuditLog.Applied,
-                json =>
-                {
-                    json.WriteString("file", made.Address);
-                    json.WriteNumber("revision", made.Revision);
-                }
-            )
-            .ConfigureAwait(false);
+        await _audit.EndAsync(
+            entry,
+            AuditLog.Applied,
+            json =>
+            {
+                json.WriteString("file", made.Address);
+                json.WriteNumber("revision", made.Revision);
+            }
+        );
         return made;
     }
 
@@ -316,26 +311,25 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private async Task<ArchivedFile> MakeAsync(bool needsFull, AgeRecipients? recipients, CancellationToken token)
     {
         var caughtUpAt = _time.GetUtcNow();
-        await _archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
-        await _source.EnterAsync(token).ConfigureAwait(false);
+        await _archive.WaitForReadIndexAsync(token);
+        await _source.EnterAsync(token);
         try
         {
             // The chain is the newest full backup and its increments. The schedule limits how many those are.
             PreparedBackup? increment = null;
             if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
             {
-                var leaderlessRows = await _source.GatherLeaderlessRowsAsync(token).ConfigureAwait(false);
+                var leaderlessRows = await _source.GatherLeaderlessRowsAsync(token);
                 increment = _source.PrepareIncrement(chain[^1].Revision, leaderlessRows, out _, caughtUpAt);
             }
 
             // Make a full backup if one is due, or if the history does not allow an increment.
-            using var backup =
-                increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt).ConfigureAwait(false);
+            using var backup = increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt);
 
             // Let segments build on a full backup while it is still being written.
             _archive.Ledger.SetPendingFull(increment is null ? backup.Header : null);
             _source.UpdateReport(report => report with { Upload = backup });
-            return await _archive.SaveAsync(backup, recipients, token).ConfigureAwait(false);
+            return await _archive.SaveAsync(backup, recipients, token);
         }
         finally
         {

@@ -39,7 +39,6 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="schedule">Says whether the store is an archive, and whether it is encrypted.</param>
 /// <param name="journal">Remembers each decision across restarts.</param>
 /// <param name="consensus">Has the history id.</param>
-/// <param name="log">The log.</param>
 internal sealed partial class FileOwnership(
     BackupSource source,
     IBackupStore store,
@@ -65,9 +64,7 @@ internal sealed partial class FileOwnership(
     private string HistoryId => consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Selects the files of a listing that are proven to be of this node's history.</summary>
-    /// <param name="listing">The listing.</param>
     /// <param name="catchUpAsync">Waits until this replica has every write that was acknowledged so far.</param>
-    /// <param name="token">Cancels it.</param>
     /// <returns>Null if the listing has only recent files, and some of those may be of another history.</returns>
     /// <exception cref="IOException">The store failed, or is the archive of another history.</exception>
     public async Task<List<ArchivedFile>?> SelectOwnAsync(
@@ -81,13 +78,13 @@ internal sealed partial class FileOwnership(
 
         // 1. If anything is in doubt, catch up first. The history id and the revisions come with the log, so a replica
         // that is behind would misjudge the files.
-        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
+        var markers = await store.ListMarkersAsync(_owner.History, token);
         _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
         var mustWriteMarker = CanWriteMarker;
         var hasOtherMarker = markers.Count > (_hasMarker ? 1 : 0);
         if (mustWriteMarker || hasOtherMarker || files.Exists(IsInDoubt))
         {
-            await catchUpAsync(token).ConfigureAwait(false);
+            await catchUpAsync(token);
         }
 
         // 2. Check the markers again, because catching up may have changed the history id.
@@ -108,7 +105,7 @@ internal sealed partial class FileOwnership(
 
         if (schedule.IsExclusive)
         {
-            await RemoveOtherMarkersAsync(otherMarkers, files, token).ConfigureAwait(false);
+            await RemoveOtherMarkersAsync(otherMarkers, files, token);
         }
 
         // 3. Record the origins. A file whose header was not read is judged by the markers. A cluster that has drawn no
@@ -125,7 +122,7 @@ internal sealed partial class FileOwnership(
         KeepApartFrom(lookalikes.FindLast(file => OriginOf(file) == FileOrigin.Foreign));
         if (mustWriteMarker && !_hasMarker)
         {
-            await store.WriteMarkerAsync(_owner.History, ownMarker, token).ConfigureAwait(false);
+            await store.WriteMarkerAsync(_owner.History, ownMarker, token);
             _hasMarker = true;
         }
 
@@ -143,8 +140,8 @@ internal sealed partial class FileOwnership(
         CancellationToken token
     )
     {
-        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
-        await catchUpAsync(token).ConfigureAwait(false);
+        var markers = await store.ListMarkersAsync(_owner.History, token);
+        await catchUpAsync(token);
         _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
         return _hasMarker && markers.Count == 1 && !newest.Exists(IsNewlyProvenForeign);
     }
@@ -193,7 +190,7 @@ internal sealed partial class FileOwnership(
 
         foreach (var marker in markers)
         {
-            await store.DeleteMarkerAsync(_owner.History, marker, token).ConfigureAwait(false);
+            await store.DeleteMarkerAsync(_owner.History, marker, token);
         }
     }
 

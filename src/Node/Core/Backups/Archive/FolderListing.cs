@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// header. Loose segments may number a million, so they are grouped into runs: one node's segments between two of its
 /// backups. A new cluster begins with a full backup, so the first and the last segment of a run stand for the others.
 /// </remarks>
-/// <param name="folder">The folder.</param>
 /// <param name="history">The history to list; null for all.</param>
 /// <param name="start">Which files are recent enough; null for all.</param>
 /// <param name="identities">The keys for the headers of encrypted loose files; null to ignore such files.</param>

@@ -12,26 +12,21 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// FOLDER/HISTORY/FILE.age   encrypted: a node can't read the header, so the subfolder names the history
 /// </code>
 /// </summary>
-/// <param name="folder">The folder.</param>
 /// <param name="identities">
 /// The keys for the headers of encrypted files that were copied into the folder itself; null to ignore such files.
 /// </param>
 internal sealed class FolderStore(string folder, AgeIdentities? identities = null) : IBackupStore
 {
-    /// <inheritdoc/>
     public string Location => folder;
 
-    /// <inheritdoc/>
     public string AddressOf(string history, string name) =>
         name.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal)
             ? Path.Combine(folder, history, name)
             : Path.Combine(folder, name);
 
-    /// <inheritdoc/>
     public IAsyncEnumerable<ArchivedFile> ListAsync(string? history, ListingStart? start, CancellationToken token) =>
         new FolderListing(folder, history, start, identities).Files().ToAsyncEnumerable();
 
-    /// <inheritdoc/>
     public async Task<long> WriteAsync(
         string address,
         long expectedBytes,
@@ -49,7 +44,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
             long bytes;
             await using (file)
             {
-                await write(file).ConfigureAwait(false);
+                await write(file);
                 bytes = file.Length;
             }
 
@@ -69,10 +64,8 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         }
     }
 
-    /// <inheritdoc/>
     public Stream OpenRead(ArchivedFile file) => BackupInput.OpenFile(file.Address);
 
-    /// <inheritdoc/>
     public Task DeleteAsync(ArchivedFile file, CancellationToken token)
     {
         // No sync: a file that returns after a crash is removed after the next full backup.
@@ -80,7 +73,6 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task<List<string>> ListMarkersAsync(string history, CancellationToken token)
     {
         var parent = new DirectoryInfo(Path.Combine(folder, history));
@@ -88,7 +80,6 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.FromResult(files.Select(file => file.Name).Where(OwnerMarker.IsName).ToList());
     }
 
-    /// <inheritdoc/>
     public Task WriteMarkerAsync(string history, string name, CancellationToken token)
     {
         var parent = Path.Combine(folder, history);
@@ -98,7 +89,6 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task DeleteMarkerAsync(string history, string name, CancellationToken token)
     {
         File.Delete(Path.Combine(folder, history, name));
@@ -106,7 +96,6 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
     {
         var existed = Directory.Exists(folder);
@@ -134,7 +123,6 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public void Dispose() { }
 
     private void CreateSubfolder(string path)

@@ -19,14 +19,12 @@ internal interface IBackupStore : IDisposable
     /// <summary>Lists backups in any order, without holding the segments in memory. Other files are left out.</summary>
     /// <param name="history">Their history; null for all.</param>
     /// <param name="start">Which of them are recent enough; null for all.</param>
-    /// <param name="token">Cancels it.</param>
     IAsyncEnumerable<ArchivedFile> ListAsync(string? history, ListingStart? start, CancellationToken token);
 
     /// <summary>Stores a file, which becomes visible only after its last byte.</summary>
     /// <param name="address">From <see cref="AddressOf"/>.</param>
     /// <param name="expectedBytes">An estimate of its length; 0 if there is none.</param>
     /// <param name="write">Writes the content, asynchronously.</param>
-    /// <param name="token">Cancels it.</param>
     /// <returns>Its length.</returns>
     Task<long> WriteAsync(string address, long expectedBytes, Func<Stream, Task> write, CancellationToken token);
 
@@ -48,6 +46,5 @@ internal interface IBackupStore : IDisposable
     /// <summary>Makes the store ready for a node's writes, and removes the unfinished ones that a crash left.</summary>
     /// <param name="owner">The node and its history.</param>
     /// <param name="isAbandoned">Whether nobody writes an unfinished file any more.</param>
-    /// <param name="token">Cancels it.</param>
     Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token);
 }

@@ -19,8 +19,6 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="journal">Records the uploads.</param>
 /// <param name="ownership">Decides which of the listed files the node may build on and remove.</param>
 /// <param name="consensus">Confirms that the replica is up to date.</param>
-/// <param name="time">The clock.</param>
-/// <param name="log">The log.</param>
 internal sealed partial class NodeArchive(
     BackupSource source,
     IBackupStore store,
@@ -101,19 +99,16 @@ internal sealed partial class NodeArchive(
 
     /// <summary>Removes unfinished files, lists the history, and updates the ledger.</summary>
     /// <param name="listsAll">Whether old files are needed too. Otherwise an archive is listed only in part.</param>
-    /// <param name="token">Cancels it.</param>
     /// <returns>
     /// The backups that the node may build on or remove, and each node's newest segment, from the oldest to the newest.
     /// </returns>
     /// <exception cref="IOException">The store failed, or is the archive of another cluster.</exception>
     public async Task<List<ArchivedFile>> RefreshAsync(bool listsAll, CancellationToken token)
     {
-        await store.PrepareAsync(_owner, IsAbandoned, token).ConfigureAwait(false);
+        await store.PrepareAsync(_owner, IsAbandoned, token);
         if (!_wasListed && schedule.ArchiveEvery is not null)
         {
-            var newest = journal.IsNew
-                ? await NewestOfAnyNodeAsync(token).ConfigureAwait(false)
-                : await NewestOwnAsync(token).ConfigureAwait(false);
+            var newest = journal.IsNew ? await NewestOfAnyNodeAsync(token) : await NewestOwnAsync(token);
             if (newest is not null)
             {
                 // Segments start as soon as the newest files are checked, because the listing below may take minutes.
@@ -124,10 +119,10 @@ internal sealed partial class NodeArchive(
 
         var archivedBefore = Ledger.ArchivedRevision;
         var start = listsAll || !schedule.IsArchive ? null : journal.RecentListing(newestOnly: false);
-        var (listing, files) = await ListAsync(start, token).ConfigureAwait(false);
+        var (listing, files) = await ListAsync(start, token);
         if (files is null)
         {
-            (listing, files) = await ListAsync(start: null, token).ConfigureAwait(false);
+            (listing, files) = await ListAsync(start: null, token);
         }
 
         // If the newest segment with the node's name has just been given up, so have the others.
@@ -142,14 +137,13 @@ internal sealed partial class NodeArchive(
         var replaced = listing.Incomplete.Where(file =>
             file.Revision <= Ledger.ArchivedRevision && ownership.IsOfThisHistory(file)
         );
-        await RemoveAsync(replaced.ToAsyncEnumerable(), token).ConfigureAwait(false);
+        await RemoveAsync(replaced.ToAsyncEnumerable(), token);
         return files;
     }
 
     /// <summary>Removes old files, after <see cref="RefreshAsync"/> has listed all.</summary>
     /// <param name="files">What that has returned.</param>
     /// <param name="isExpired">Whether a file is no longer needed.</param>
-    /// <param name="token">Cancels it.</param>
     /// <returns>How many were deleted, and why others stay, if any do.</returns>
     public Task<(int Removed, string? Failure)> RemoveExpiredAsync(
         List<ArchivedFile> files,
@@ -181,7 +175,7 @@ internal sealed partial class NodeArchive(
             // The estimate lacks the tables without a leader. Some servers reject an upload whose parts grow for that.
             var earlierBytes = file.IsSegment ? 0 : Math.Max(_lastBackupBytes, Ledger.Newest?.Bytes ?? 0);
             var expectedBytes = Math.Max(backup.ExpectedBytes, earlierBytes + (earlierBytes / 2));
-            var bytes = await store.WriteAsync(address, expectedBytes, WriteAsync, token).ConfigureAwait(false);
+            var bytes = await store.WriteAsync(address, expectedBytes, WriteAsync, token);
             file = file with { Bytes = bytes };
             journal.Confirm(file);
             lock (_uploadsGate)
@@ -210,13 +204,13 @@ internal sealed partial class NodeArchive(
         {
             if (recipients is null)
             {
-                await backup.WriteAsync(target, token).ConfigureAwait(false);
+                await backup.WriteAsync(target, token);
                 return;
             }
 
             await using var encrypted = new AgeWriteStream(target, recipients);
-            await backup.WriteAsync(encrypted, token).ConfigureAwait(false);
-            await encrypted.CompleteAsync(token).ConfigureAwait(false);
+            await backup.WriteAsync(encrypted, token);
+            await encrypted.CompleteAsync(token);
         }
     }
 
@@ -236,7 +230,7 @@ internal sealed partial class NodeArchive(
             return null;
         }
 
-        var (_, files) = await ListAsync(start, token).ConfigureAwait(false);
+        var (_, files) = await ListAsync(start, token);
         return files?.FindLast(file => file.Prefix == _owner.Prefix);
     }
 
@@ -245,7 +239,7 @@ internal sealed partial class NodeArchive(
     {
         foreach (var start in ListingStart.Widening(time.GetUtcNow(), _firstLookBack))
         {
-            var files = (await ListFilesAsync(start, token).ConfigureAwait(false)).Files();
+            var files = (await ListFilesAsync(start, token)).Files();
             if (!start.HasSkipped)
             {
                 return null;
@@ -253,7 +247,7 @@ internal sealed partial class NodeArchive(
 
             if (files.Count > 0)
             {
-                if (!await ownership.MayContinueAsync(files, WaitForReadIndexAsync, token).ConfigureAwait(false))
+                if (!await ownership.MayContinueAsync(files, WaitForReadIndexAsync, token))
                 {
                     return null;
                 }
@@ -273,8 +267,8 @@ internal sealed partial class NodeArchive(
         CancellationToken token
     )
     {
-        var listing = await ListFilesAsync(start, token).ConfigureAwait(false);
-        var files = await ownership.SelectOwnAsync(listing, WaitForReadIndexAsync, token).ConfigureAwait(false);
+        var listing = await ListFilesAsync(start, token);
+        var files = await ownership.SelectOwnAsync(listing, WaitForReadIndexAsync, token);
         files?.RemoveAll(listing.Incomplete.Contains);
         return (listing, files);
     }
@@ -291,7 +285,7 @@ internal sealed partial class NodeArchive(
         }
 
         var listing = new NodeListing(_owner.Prefix, journal, start);
-        await foreach (var file in store.ListAsync(_owner.History, start, token).ConfigureAwait(false))
+        await foreach (var file in store.ListAsync(_owner.History, start, token))
         {
             if (!file.IsUnreadable && !(file.Prefix == _owner.Prefix && _uploads.ContainsKey(file.Name)))
             {
@@ -310,9 +304,9 @@ internal sealed partial class NodeArchive(
     {
         var removed = 0;
         var failures = new ConcurrentQueue<string>();
-        await foreach (var batch in files.Chunk(ConcurrentDeletes).WithCancellation(token).ConfigureAwait(false))
+        await foreach (var batch in files.Chunk(ConcurrentDeletes).WithCancellation(token))
         {
-            await Task.WhenAll(batch.Select(DeleteAsync)).ConfigureAwait(false);
+            await Task.WhenAll(batch.Select(DeleteAsync));
             if (failures.Count >= MaxFailedDeletes)
             {
                 break;
@@ -330,7 +324,7 @@ internal sealed partial class NodeArchive(
         {
             try
             {
-                await store.DeleteAsync(file, token).ConfigureAwait(false);
+                await store.DeleteAsync(file, token);
                 Interlocked.Increment(ref removed);
             }
             catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
@@ -353,7 +347,7 @@ internal sealed partial class NodeArchive(
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, token);
         try
         {
-            var readIndex = await ReadBarrier.WaitAsync(consensus, expiry.Token).ConfigureAwait(false);
+            var readIndex = await ReadBarrier.WaitAsync(consensus, expiry.Token);
             token.ThrowIfCancellationRequested();
             if (readIndex is null)
             {

@@ -13,8 +13,6 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="archive">Stores them.</param>
 /// <param name="schedule">The interval and the encryption.</param>
 /// <param name="wakeScheduler">Makes the scheduler list the files, and make a full backup if one is needed.</param>
-/// <param name="time">The clock.</param>
-/// <param name="log">The log.</param>
 internal sealed partial class SegmentArchiver(
     BackupSource source,
     NodeArchive archive,
@@ -31,7 +29,7 @@ internal sealed partial class SegmentArchiver(
     public async Task RunAsync(CancellationToken token)
     {
         using var timer = new PeriodicTimer(schedule.ArchiveEvery!.Value, time);
-        while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync(token))
         {
             // The archive is writable once it was listed, unless it is another cluster's. The marker, which reserves it
             // for this cluster, is written by the scheduler's next listing.
@@ -42,7 +40,7 @@ internal sealed partial class SegmentArchiver(
 
             if (archive.IsWritable)
             {
-                await SaveAndReportAsync(token).ConfigureAwait(false);
+                await SaveAndReportAsync(token);
             }
         }
     }
@@ -60,7 +58,7 @@ internal sealed partial class SegmentArchiver(
             {
                 // A stopping node can confirm no leader. It knows only that it has every write up to its last entry.
                 var caughtUpAt = new[] { source.AppliedTime, time.GetUtcNow() }.Min();
-                await SaveChangesAsync(caughtUpAt, limit.Token).ConfigureAwait(false);
+                await SaveChangesAsync(caughtUpAt, limit.Token);
             }
         }
         catch (Exception failed) when (failed is OperationCanceledException || archive.CanRetry(failed))
@@ -78,7 +76,7 @@ internal sealed partial class SegmentArchiver(
         string? error = null;
         try
         {
-            neededRevision = await SaveSegmentAsync(token).ConfigureAwait(false);
+            neededRevision = await SaveSegmentAsync(token);
         }
         catch (Exception failed) when (archive.CanRetry(failed))
         {
@@ -124,8 +122,8 @@ internal sealed partial class SegmentArchiver(
     {
         // This is before the read index, so the segment has every write that was acknowledged by then.
         var caughtUpAt = time.GetUtcNow();
-        await archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
-        return await SaveChangesAsync(caughtUpAt, token).ConfigureAwait(false);
+        await archive.WaitForReadIndexAsync(token);
+        return await SaveChangesAsync(caughtUpAt, token);
     }
 
     /// <summary>Saves a segment, if this replica has applied anything that the archive lacks.</summary>
@@ -149,7 +147,7 @@ internal sealed partial class SegmentArchiver(
         var recipients = ReadRecipients();
         if (segment is not null)
         {
-            await archive.SaveAsync(segment, recipients, token).ConfigureAwait(false);
+            await archive.SaveAsync(segment, recipients, token);
         }
 
         return revision;

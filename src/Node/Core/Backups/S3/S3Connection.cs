@@ -69,7 +69,6 @@ internal sealed class S3Connection : IDisposable
     /// <summary>Sends a request, and retries it after a transient failure.</summary>
     /// <param name="address">The URL of the object or prefix, for error messages.</param>
     /// <param name="send">Sends the request and reads its response.</param>
-    /// <param name="token">Cancels it.</param>
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
     /// <exception cref="IOException">Any other failure.</exception>
     public Task<T> SendAsync<T>(
@@ -86,7 +85,6 @@ internal sealed class S3Connection : IDisposable
     /// Whether it is a piece of a long transfer. Only such a request is retried after a timeout, because its failure
     /// would lose the whole transfer. Other callers report the timeout at once.
     /// </param>
-    /// <param name="token">Cancels it.</param>
     public async Task<T> TransferAsync<T>(
         string address,
         Func<AmazonS3Client, Action, CancellationToken, Task<T>> send,
@@ -103,8 +101,7 @@ internal sealed class S3Connection : IDisposable
             using var limit = new TimeLimit(timeout, _time, token);
             try
             {
-                var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token)
-                    .ConfigureAwait(false);
+                var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token);
                 S3Responses.Check(response);
                 (_hasSucceeded, _hasGivenUp) = (true, false);
                 return response;
@@ -136,11 +133,10 @@ internal sealed class S3Connection : IDisposable
                 }
             }
 
-            await Task.Delay(pause, _time, token).ConfigureAwait(false);
+            await Task.Delay(pause, _time, token);
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         if (_client.IsValueCreated)

@@ -25,7 +25,6 @@ internal sealed class S3Credentials : AWSCredentials
         }
     }
 
-    /// <inheritdoc/>
     public override ImmutableCredentials GetCredentials() => _file.Current;
 
     private static ImmutableCredentials Parse(string text, string path)

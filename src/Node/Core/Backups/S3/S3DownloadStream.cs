@@ -29,26 +29,20 @@ internal sealed class S3DownloadStream : Stream
         _nextRange = Fetch(offset: 0);
     }
 
-    /// <inheritdoc/>
     public override bool CanRead => true;
 
-    /// <inheritdoc/>
     public override bool CanSeek => false;
 
-    /// <inheritdoc/>
     public override bool CanWrite => false;
 
-    /// <inheritdoc/>
     public override long Length => _length;
 
-    /// <inheritdoc/>
     public override long Position
     {
         get => _position;
         set => throw new NotSupportedException();
     }
 
-    /// <inheritdoc/>
     public override int Read(Span<byte> buffer)
     {
         if (_unread.IsEmpty)
@@ -64,22 +58,16 @@ internal sealed class S3DownloadStream : Stream
         return count;
     }
 
-    /// <inheritdoc/>
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
-    /// <inheritdoc/>
     public override void Flush() { }
 
-    /// <inheritdoc/>
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         if (disposing && !_closed.IsCancellationRequested)
@@ -124,7 +112,7 @@ internal sealed class S3DownloadStream : Stream
             Key = _source.Key,
             ByteRange = new ByteRange(offset, offset + count - 1),
         };
-        using var response = await client.GetObjectAsync(request, token).ConfigureAwait(false);
+        using var response = await client.GetObjectAsync(request, token);
         // The connection sees only the bytes that this method returns, so the response is checked here.
         S3Responses.Check(response);
         if (response.ContentLength > count)
@@ -136,9 +124,11 @@ internal sealed class S3DownloadStream : Stream
         for (var at = 0; at < count; )
         {
             onProgress();
-            at += await response
-                .ResponseStream.ReadAtLeastAsync(bytes.AsMemory(at), minimumBytes: 1, cancellationToken: token)
-                .ConfigureAwait(false);
+            at += await response.ResponseStream.ReadAtLeastAsync(
+                bytes.AsMemory(at),
+                minimumBytes: 1,
+                cancellationToken: token
+            );
         }
 
         return bytes;

@@ -10,16 +10,13 @@ namespace RaftCluster.Node.Core.Backups.S3;
 /// <param name="connection">Sends the requests. The store owns it.</param>
 internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 {
-    /// <inheritdoc/>
     public string Location => url.ToString();
 
     /// <summary>The URL of an archive that a listing has seen further down; null for none.</summary>
     public S3Url? NearbyArchive { get; private set; }
 
-    /// <inheritdoc/>
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
-    /// <inheritdoc/>
     public async IAsyncEnumerable<ArchivedFile> ListAsync(
         string? history,
         ListingStart? start,
@@ -36,9 +33,11 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         var (fetched, repeats) = (0, 0);
         do
         {
-            var page = await connection
-                .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
-                .ConfigureAwait(false);
+            var page = await connection.SendAsync(
+                Location,
+                (client, stop) => client.ListObjectsV2Async(request, stop),
+                token
+            );
             var objects = page.S3Objects ?? [];
             foreach (var each in objects)
             {
@@ -84,7 +83,6 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         bool IsSkipped(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
 
-    /// <inheritdoc/>
     public async Task<long> WriteAsync(
         string address,
         long expectedBytes,
@@ -93,18 +91,15 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     )
     {
         await using var upload = new S3UploadStream(connection, ObjectAt(address), expectedBytes);
-        await write(upload).ConfigureAwait(false);
-        await upload.CompleteAsync(token).ConfigureAwait(false);
+        await write(upload);
+        await upload.CompleteAsync(token);
         return upload.Length;
     }
 
-    /// <inheritdoc/>
     public Stream OpenRead(ArchivedFile file) => new S3DownloadStream(connection, ObjectAt(file.Address), file.Bytes);
 
-    /// <inheritdoc/>
     public Task DeleteAsync(ArchivedFile file, CancellationToken token) => DeleteObjectAsync(file.Address, token);
 
-    /// <inheritdoc/>
     public async Task<List<string>> ListMarkersAsync(string history, CancellationToken token)
     {
         var request = new ListObjectsV2Request
@@ -112,21 +107,20 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             BucketName = url.Bucket,
             Prefix = $"{url.KeyPrefix}{history}/{OwnerMarker.Prefix}",
         };
-        var page = await connection
-            .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
-            .ConfigureAwait(false);
+        var page = await connection.SendAsync(
+            Location,
+            (client, stop) => client.ListObjectsV2Async(request, stop),
+            token
+        );
         return [.. (page.S3Objects ?? []).Select(each => each.Key.Split('/')[^1]).Where(OwnerMarker.IsName)];
     }
 
-    /// <inheritdoc/>
     public Task WriteMarkerAsync(string history, string name, CancellationToken token) =>
         WriteAsync(AddressOf(history, name), expectedBytes: 0, _ => Task.CompletedTask, token);
 
-    /// <inheritdoc/>
     public Task DeleteMarkerAsync(string history, string name, CancellationToken token) =>
         DeleteObjectAsync(AddressOf(history, name), token);
 
-    /// <inheritdoc/>
     public async Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
     {
         // One page is enough: this runs before each retry, so the nodes leave few uploads at a time.
@@ -137,21 +131,21 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         };
         try
         {
-            var page = await connection
-                .SendAsync(Location, (client, stop) => client.ListMultipartUploadsAsync(request, stop), token)
-                .ConfigureAwait(false);
+            var page = await connection.SendAsync(
+                Location,
+                (client, stop) => client.ListMultipartUploadsAsync(request, stop),
+                token
+            );
             foreach (var upload in page.MultipartUploads ?? [])
             {
                 if (Parse(upload.Key, bytes: 0) is { } file && isAbandoned(file))
                 {
-                    await connection
-                        .SendAsync(
-                            file.Address,
-                            (client, stop) =>
-                                client.AbortMultipartUploadAsync(url.Bucket, upload.Key, upload.UploadId, stop),
-                            token
-                        )
-                        .ConfigureAwait(false);
+                    await connection.SendAsync(
+                        file.Address,
+                        (client, stop) =>
+                            client.AbortMultipartUploadAsync(url.Bucket, upload.Key, upload.UploadId, stop),
+                        token
+                    );
                 }
             }
         }
@@ -161,20 +155,17 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => connection.Dispose();
 
     private async Task DeleteObjectAsync(string address, CancellationToken token)
     {
         try
         {
-            await connection
-                .SendAsync(
-                    address,
-                    (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
-                    token
-                )
-                .ConfigureAwait(false);
+            await connection.SendAsync(
+                address,
+                (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
+                token
+            );
         }
         catch (FileNotFoundException)
         {

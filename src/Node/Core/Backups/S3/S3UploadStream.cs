@@ -26,19 +26,15 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     private string? _uploadId;
     private long _length;
 
-    /// <inheritdoc/>
     public override bool CanRead => false;
 
-    /// <inheritdoc/>
     public override bool CanSeek => false;
 
-    /// <inheritdoc/>
     public override bool CanWrite => true;
 
     /// <summary>How many bytes were written.</summary>
     public override long Length => _length;
 
-    /// <inheritdoc/>
     public override long Position
     {
         get => _length;
@@ -61,7 +57,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         return (int)Math.Min(MaxPartBytes, first << doublings);
     }
 
-    /// <inheritdoc/>
     public override async ValueTask WriteAsync(
         ReadOnlyMemory<byte> buffer,
         CancellationToken cancellationToken = default
@@ -73,7 +68,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
             var free = PartBytes(expectedBytes, _parts.Count) - (int)_buffer.Length;
             if (free == 0)
             {
-                await SendPartAsync(cancellationToken).ConfigureAwait(false);
+                await SendPartAsync(cancellationToken);
                 continue;
             }
 
@@ -83,7 +78,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         }
     }
 
-    /// <inheritdoc/>
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
@@ -92,11 +86,11 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     {
         if (_uploadId is null)
         {
-            await SendWholeAsync(token).ConfigureAwait(false);
+            await SendWholeAsync(token);
             return;
         }
 
-        await SendPartAsync(token).ConfigureAwait(false);
+        await SendPartAsync(token);
         var request = new CompleteMultipartUploadRequest
         {
             BucketName = target.Bucket,
@@ -106,20 +100,18 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         };
         try
         {
-            await connection
-                .TransferAsync(
-                    $"{target}",
-                    (client, _, stop) => client.CompleteMultipartUploadAsync(request, stop),
-                    uploadBytes: 0,
-                    isPiece: true,
-                    token
-                )
-                .ConfigureAwait(false);
+            await connection.TransferAsync(
+                $"{target}",
+                (client, _, stop) => client.CompleteMultipartUploadAsync(request, stop),
+                uploadBytes: 0,
+                isPiece: true,
+                token
+            );
         }
         catch (S3RejectedException)
         {
             // If the first response was lost, the retry finds no upload, but the object is there.
-            if (!await ExistsAsync(token).ConfigureAwait(false))
+            if (!await ExistsAsync(token))
             {
                 throw;
             }
@@ -132,19 +124,14 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     /// <inheritdoc cref="Flush"/>
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         _buffer.Dispose();
@@ -177,48 +164,44 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     private async Task SendPartAsync(CancellationToken token)
     {
         _uploadId ??= (
-            await connection
-                .SendAsync(
-                    $"{target}",
-                    (client, stop) =>
-                        client.InitiateMultipartUploadAsync(
-                            new InitiateMultipartUploadRequest
-                            {
-                                BucketName = target.Bucket,
-                                Key = target.Key,
-                                ServerSideEncryptionMethod = Encryption,
-                                ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
-                            },
-                            stop
-                        ),
-                    token
-                )
-                .ConfigureAwait(false)
-        ).UploadId;
-        var number = _parts.Count + 1;
-        var part = await connection
-            .TransferAsync(
+            await connection.SendAsync(
                 $"{target}",
-                (client, onProgress, stop) =>
-                    client.UploadPartAsync(
-                        new UploadPartRequest
+                (client, stop) =>
+                    client.InitiateMultipartUploadAsync(
+                        new InitiateMultipartUploadRequest
                         {
                             BucketName = target.Bucket,
                             Key = target.Key,
-                            UploadId = _uploadId,
-                            PartNumber = number,
-                            InputStream = new RequestBody(_buffer, onProgress),
-                            MD5Digest = BufferedMd5(),
-                            UseChunkEncoding = false,
-                            DisableDefaultChecksumValidation = true,
+                            ServerSideEncryptionMethod = Encryption,
+                            ServerSideEncryptionKeyManagementServiceKeyId = connection.Options.EncryptionKey,
                         },
                         stop
                     ),
-                _buffer.Length,
-                isPiece: true,
                 token
             )
-            .ConfigureAwait(false);
+        ).UploadId;
+        var number = _parts.Count + 1;
+        var part = await connection.TransferAsync(
+            $"{target}",
+            (client, onProgress, stop) =>
+                client.UploadPartAsync(
+                    new UploadPartRequest
+                    {
+                        BucketName = target.Bucket,
+                        Key = target.Key,
+                        UploadId = _uploadId,
+                        PartNumber = number,
+                        InputStream = new RequestBody(_buffer, onProgress),
+                        MD5Digest = BufferedMd5(),
+                        UseChunkEncoding = false,
+                        DisableDefaultChecksumValidation = true,
+                    },
+                    stop
+                ),
+            _buffer.Length,
+            isPiece: true,
+            token
+        );
         _parts.Add(new PartETag(number, part.ETag));
         _buffer.SetLength(0);
     }
@@ -227,13 +210,11 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     {
         try
         {
-            var found = await connection
-                .SendAsync(
-                    $"{target}",
-                    (client, stop) => client.GetObjectMetadataAsync(target.Bucket, target.Key, stop),
-                    token
-                )
-                .ConfigureAwait(false);
+            var found = await connection.SendAsync(
+                $"{target}",
+                (client, stop) => client.GetObjectMetadataAsync(target.Bucket, target.Key, stop),
+                token
+            );
             return found.ContentLength == _length;
         }
         catch (IOException)

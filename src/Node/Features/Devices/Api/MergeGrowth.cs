@@ -15,7 +15,6 @@ internal static class MergeGrowth
     // Two quotes, a colon and a comma.
     private const int MemberOverhead = 4;
 
-    /// <param name="table">The row's table.</param>
     /// <param name="row">An insert or an update.</param>
     /// <param name="stored">The stored row; empty to count the uploaded row in full.</param>
     public static long Of(UploadTable table, UploadRow row, ReadOnlyMemory<byte> stored)

@@ -7,8 +7,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Devices;
 
 /// <summary>A change of one row, as a device sends it. It is checked against its table later.</summary>
-/// <param name="Table">The table's name.</param>
-/// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the device saw it; null for an insert.</param>
 /// <param name="Value">The row after the device's change; null for a delete.</param>
 internal sealed record UploadRowInput(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
@@ -16,7 +14,6 @@ internal sealed record UploadRowInput(string Table, byte[] Key, JsonElement? Bas
 /// <summary>Rows that change atomically, as a device sends them.</summary>
 /// <param name="Id">The device's id for the write.</param>
 /// <param name="Wins">Whether it also overwrites changes that the device has not seen.</param>
-/// <param name="Rows">Its rows.</param>
 internal sealed record UploadWriteInput(string Id, bool Wins, UploadRowInput[] Rows);
 
 /// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>

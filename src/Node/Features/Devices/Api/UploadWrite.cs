@@ -28,7 +28,6 @@ internal sealed class UploadWrite(UploadInput input) : Write
     /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
-    /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,

@@ -32,7 +32,6 @@ internal sealed class UploadCounts : ICollector
         }
     }
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Count(DeviceSeries.UploadWrites, Volatile.Read(ref _applied), "applied");

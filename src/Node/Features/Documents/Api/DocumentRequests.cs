@@ -28,7 +28,6 @@ internal static class DocumentRequests
     /// Checks a document's name, and returns the error or null. It must have no <c>#</c>, because the keys of its rows
     /// are <c>name#id</c>.
     /// </summary>
-    /// <param name="table">Its table.</param>
     /// <param name="bytes">The name; null when an escape in it was malformed.</param>
     /// <param name="name">The document.</param>
     public static Problem? ReadName(string table, byte[]? bytes, out DocumentName name)

@@ -190,7 +190,6 @@ internal sealed class EditorSocket : IDisposable
         );
     }
 
-    /// <inheritdoc/>
     public void Dispose() => Socket.Dispose();
 
     private async ValueTask<bool> CompletesWithinAsync(Task task, TimeSpan limit)

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>Collects the metrics of open documents: editors, folds and invalid updates.</summary>
 internal sealed class DocumentsCollector(Rooms rooms) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(DocumentSeries.DocumentEditors, rooms.Editors);

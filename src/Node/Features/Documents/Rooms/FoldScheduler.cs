@@ -4,7 +4,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// Decides when a room folds its document, and which editor it asks for that. A fold replaces the document's many
 /// update rows with one editor's complete state. It is due after enough updates or bytes, or when rows were lost.
 /// </summary>
-/// <param name="rows">The document's rows.</param>
 /// <param name="early">By how many updates it folds early, from 0 to <see cref="MaxEarly"/>.</param>
 internal sealed class FoldScheduler(StoredRows rows, int early)
 {

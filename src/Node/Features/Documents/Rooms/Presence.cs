@@ -1,7 +1,6 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>What a Yjs client shares about itself, such as its cursor.</summary>
-/// <param name="Client">The client.</param>
 /// <param name="Clock">Rises with each change.</param>
 /// <param name="Json">The state; null when the client has left.</param>
 internal readonly record struct PresenceState(long Client, long Clock, byte[]? Json);

@@ -215,7 +215,6 @@ internal sealed class Room
     }
 
     /// <summary>Records the outcome of a write that <see cref="NextWrite"/> returned.</summary>
-    /// <param name="write">The write.</param>
     /// <param name="rejection">Why it was not committed, or may not have been; null when it was.</param>
     public void Finish(RoomWrite write, CloseReason? rejection)
     {

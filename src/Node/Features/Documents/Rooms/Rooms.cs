@@ -41,7 +41,6 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
     /// Admits an editor to a document's room, until <see cref="Leave"/>. The editor may be closed when this returns.
     /// </summary>
     /// <param name="name">The document.</param>
-    /// <param name="editor">The editor.</param>
     /// <param name="term">The term in which this node leads.</param>
     public async Task<OpenRoom> JoinAsync(DocumentName name, Editor editor, long term)
     {
@@ -88,7 +87,6 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         return Task.WhenAll(running.Select(static room => room.Value));
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await StopAsync();
 
     /// <summary>Runs a new room, or ends it at once if the node is stopping. The caller holds the lock.</summary>

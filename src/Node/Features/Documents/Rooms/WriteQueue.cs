@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// state has been stored instead.
 /// </para>
 /// </remarks>
-/// <param name="rows">The document's rows.</param>
 /// <param name="requestState">Requests an editor's complete state.</param>
 internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 {
@@ -67,7 +66,6 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     }
 
     /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
-    /// <param name="write">The write.</param>
     /// <param name="rejection">Why it was not committed; null when it was.</param>
     public void Finish(RoomWrite write, CloseReason? rejection)
     {

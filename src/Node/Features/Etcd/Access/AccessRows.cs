@@ -21,7 +21,6 @@ internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormat
 }
 
 /// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>
-/// <param name="api">The node's services.</param>
 /// <param name="proposals">Proposes the edits.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, EtcdReads reads)
@@ -65,8 +64,6 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
     }
 
     /// <summary>Edits a row with compare-and-swap, and retries if the row was changed concurrently.</summary>
-    /// <param name="call">The request.</param>
-    /// <param name="table">The row's table.</param>
     /// <param name="name">Its key.</param>
     /// <param name="edit">
     /// Computes the edit from the current rows and from the row, which is null if it does not exist.

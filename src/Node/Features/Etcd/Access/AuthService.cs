@@ -8,8 +8,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
 /// token's secret or a password from which that secret is derived. The responses show no rows, so their revision is 0.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {

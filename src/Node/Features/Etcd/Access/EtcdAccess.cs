@@ -6,7 +6,6 @@ using RaftCluster.Node.Platform.Security;
 namespace RaftCluster.Node.Features.Etcd.Access;
 
 /// <summary>Authenticates etcd clients, and rejects bad credentials with the statuses that etcd uses.</summary>
-/// <param name="api">The node's services.</param>
 internal sealed class EtcdAccess(NodeServices api)
 {
     private const string Scheme = "Bearer ";

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <summary>
 /// Records administrative calls of etcd's API in the audit log, under the action names that the HTTP API uses.
 /// </summary>
-/// <param name="http">The request.</param>
 internal sealed partial class EtcdAudit(Call http)
 {
     private static readonly JsonFormatter _formatter = new(
@@ -21,7 +20,6 @@ internal sealed partial class EtcdAudit(Call http)
 
     /// <summary>Runs an action, and writes an audit line before and after it.</summary>
     /// <param name="method">The method, which must have an audit action.</param>
-    /// <param name="request">The request.</param>
     /// <param name="handler">Runs the action.</param>
     public async ValueTask<Reply> RunAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> handler)
     {

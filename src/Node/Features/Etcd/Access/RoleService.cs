@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// that is defined under such a name overrides the built-in one, so a script that limits its own role <c>admin</c> to
 /// some keys does not create administrators.
 /// </summary>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="rows">
 /// Reads and edits the roles. An edit is a function from the current row, which is null if there is none, to a
 /// <see cref="RowEdit"/>: the new value, null to delete the row, or an <see cref="EtcdStatus"/> that rejects the edit.

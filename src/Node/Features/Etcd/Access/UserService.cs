@@ -12,8 +12,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// The user methods of etcd's <c>Auth</c> service. A user is a token, which has one built-in role and may be granted
 /// defined roles. The built-in role is the token's <c>Right</c>. A defined role is a row that an administrator created.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Reads and edits the tokens.</param>
 /// <remarks>
 /// The built-in roles of users, in ascending order, are monitor, read, write and admin. The right <c>Site</c> is apart:

@@ -209,7 +209,6 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         public ValueTask<QueuePosition> GetPositionAsync(CancellationToken aborted) =>
             queues.GetPositionAsync(queue, ownClaim, aborted);
 
-        /// <inheritdoc/>
         public void Dispose() => queues.Leave(queue);
     }
 

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// with the key <c>name/lease</c> (the lease in hexadecimal), and the oldest row holds the name. etcd's Go client
 /// writes the same rows, so its locks and elections work together with these.
 /// </summary>
-/// <param name="api">The node's services.</param>
 /// <param name="transactions">Writes rows.</param>
 /// <param name="leases">Creates leases for clients that supply none.</param>
 /// <param name="renewals">Keeps those leases alive.</param>
@@ -50,10 +49,7 @@ internal sealed class Claims(
     /// Claims a name, and waits until all older claims are gone. If the wait fails or is cancelled, the claim is
     /// removed.
     /// </summary>
-    /// <param name="call">The request.</param>
-    /// <param name="name">The name.</param>
     /// <param name="lease">The client's lease; 0 when it has none.</param>
-    /// <param name="value">The row's value.</param>
     /// <returns>The claim, which now holds the name; or the rejection.</returns>
     public async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> AcquireAsync(
         EtcdCall call,
@@ -307,7 +303,6 @@ internal sealed class Claims(
 }
 
 /// <summary>A contender's row for the name of a lock or an election.</summary>
-/// <param name="Key">The row's key.</param>
 /// <param name="Lease">The lease that the row is attached to.</param>
 /// <param name="Created">The revision that created the row, which orders the claims.</param>
 /// <param name="Header">The header of the response.</param>

@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// etcd's <c>Election</c> service, which is compatible with <c>etcdctl elect</c>. It elects a leader among clients, and
 /// has nothing to do with Raft's elections.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="claims">
 /// The claims to an election's name. Each is a row on a candidate's lease, and the oldest one leads.
 /// </param>

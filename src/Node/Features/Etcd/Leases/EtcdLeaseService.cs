@@ -13,8 +13,6 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so TTL queries go to it.
 /// <see cref="LeaseRenewals"/> serves the renewals.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the writes.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)

@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// form a batch, which needs one call to the leader and one confirmation by a majority. So the round trip between the
 /// nodes does not limit the number of a client's leases.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="reads">Waits until this node's rows are current.</param>
 internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {

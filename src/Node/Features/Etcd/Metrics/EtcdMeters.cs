@@ -51,7 +51,6 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
     /// <summary>Adds to the number of watches; a negative count removes some.</summary>
     public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(EtcdCallSeries.Watches, Watches);

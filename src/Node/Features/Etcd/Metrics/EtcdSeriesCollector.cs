@@ -25,7 +25,6 @@ internal sealed class EtcdSeriesCollector(
     /// <summary>Formats a member's id as etcd's labels have it.</summary>
     public required Func<string, string> IdOf { get; init; }
 
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;

@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// of the table <c>kv</c>. With <c>PrevKv</c>, a write returns the rows that it replaces. If they are too large
 /// for its log entry, the write is proposed again without that read, and they are read from history afterwards.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the writes.</param>
 /// <param name="reads">Provides views of the rows.</param>
 /// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>

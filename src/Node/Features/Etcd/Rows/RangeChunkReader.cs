@@ -29,7 +29,6 @@ internal sealed class RangeChunkReader : IDisposable
     private long _returned;
 
     /// <param name="rows">The view, which has the request's revision.</param>
-    /// <param name="request">The request.</param>
     public RangeChunkReader(IRowReader rows, RangeRequest request)
     {
         _rows = rows;
@@ -95,7 +94,6 @@ internal sealed class RangeChunkReader : IDisposable
         return null;
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _iterator.Dispose();
 
     /// <summary>

@@ -158,7 +158,6 @@ internal static class RangeResponses
     /// <summary>
     /// Builds a response from rows that were already read in key order: the whole range, or as many as the limit needs.
     /// </summary>
-    /// <param name="request">The request.</param>
     /// <param name="rows">
     /// The rows. They are in the requested order if <see cref="IsUnfilteredByKey"/> holds, and otherwise in ascending
     /// key order.

@@ -6,7 +6,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>etcd's methods <c>Range</c> and <c>RangeStream</c>.</summary>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 {

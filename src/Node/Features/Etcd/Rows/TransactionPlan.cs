@@ -7,7 +7,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>One request in a branch of a transaction.</summary>
-/// <param name="Request">The request.</param>
 /// <param name="Results">How many log operations it translates to. Each has one result when it is applied.</param>
 /// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
 /// <param name="Else">The branch that is taken otherwise.</param>
@@ -33,7 +32,6 @@ internal sealed class TransactionPlan
     private readonly bool _hasOversizedNested;
 
     /// <summary>Plans a branch.</summary>
-    /// <param name="branch">The branch.</param>
     /// <param name="withReads">
     /// Whether the entry reads the rows for the response; otherwise the responding node reads them from the history
     /// afterwards (<see cref="HistoryReads"/>).

@@ -20,8 +20,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// 4. CompleteAsync   The read runs on the history, and fills its part of the response.
 /// </code>
 /// </remarks>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the writes.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class TransactionService(
@@ -100,7 +98,6 @@ internal sealed class TransactionService(
     }
 
     /// <summary>Runs a transaction whose reads were too large for its log entry.</summary>
-    /// <param name="call">The request.</param>
     /// <param name="request">The transaction, which has passed the access check.</param>
     /// <param name="rejection">
     /// The state machine's rejection, which is returned if the reads can't be served separately.
@@ -119,7 +116,6 @@ internal sealed class TransactionService(
     /// Reserves memory for the reads that follow the write, by running them once beforehand. After the write it is too
     /// late to reject the request.
     /// </summary>
-    /// <param name="call">The request.</param>
     /// <param name="request">The transaction.</param>
     /// <param name="allReads">Whether all reads follow the write, and not only those of older revisions.</param>
     public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool allReads)

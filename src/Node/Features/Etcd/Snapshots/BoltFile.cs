@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Etcd.Snapshots;
 internal readonly record struct BoltRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 
 /// <summary>A bucket of a <see cref="BoltFile"/>.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Rows">
 /// Its rows in key order, each valid until the next one is read. They are enumerated twice, and must be the same both
 /// times.

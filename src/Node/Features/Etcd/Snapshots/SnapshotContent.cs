@@ -36,8 +36,6 @@ internal static class SnapshotContent
     /// are empty, because the new cluster has its own.
     /// </summary>
     /// <param name="position">The view's position in the log.</param>
-    /// <param name="rows">The view's rows.</param>
-    /// <param name="leases">The view's leases.</param>
     public static IReadOnlyList<BoltBucket> Of(
         in AppliedPosition position,
         SortedRecords rows,

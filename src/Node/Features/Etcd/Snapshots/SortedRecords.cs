@@ -38,8 +38,6 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     private long _length;
 
     /// <summary>Adds a record.</summary>
-    /// <param name="number">Its number.</param>
-    /// <param name="length">Its length.</param>
     /// <returns>The buffer for its bytes, which the caller must fill before adding another record.</returns>
     public Span<byte> Add(long number, int length)
     {
@@ -113,7 +111,6 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
     /// <summary>

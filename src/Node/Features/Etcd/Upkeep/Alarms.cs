@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// <summary>
 /// Finds the members that have etcd's alarm <c>NOSPACE</c>: a disk is low, or the quota of <c>kv</c> rejects writes.
 /// </summary>
-/// <param name="api">The node's services.</param>
 internal sealed class Alarms(Http.HttpServices api)
 {
     /// <summary>

@@ -12,8 +12,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// alone, before its node runs. Until that node joins, it is an <see cref="UnstartedMember"/>: a learner with a
 /// placeholder name.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Waits until this node is up to date, for a linearizable list.</param>
 internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, EtcdReads rows)
 {

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// Records in the cluster, as a replicated note (the marker), that etcd's clients use it. A restore or recovery that
 /// finds the marker raises the revision, so that those clients never see it go back.
 /// </summary>
-/// <param name="api">The node's services.</param>
 internal sealed class EtcdUsageMarker(NodeServices api)
 {
     private const long NoTerm = -1;

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// <summary>
 /// The standard gRPC <c>Health</c> service, which probes and load balancers call (grpc/grpc, doc/health-checking.md).
 /// </summary>
-/// <param name="api">The node's services.</param>
 internal sealed class HealthService(NodeServices api)
 {
     private static readonly EtcdStatus _unknown = new(StatusCode.NotFound, "unknown service");

@@ -15,8 +15,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// etcd's <c>Maintenance</c> service: status, alarms, hashes and leadership transfer. <see cref="SnapshotService"/> has
 /// its method <c>Snapshot</c>.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 /// <param name="proposals">Proposes the end of an alarm.</param>
 internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
 {

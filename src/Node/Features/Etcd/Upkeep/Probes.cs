@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// Serves the plain GET endpoints that etcd's tools and probes use: <c>/version</c>, <c>/health</c>, and the individual
 /// checks under <c>/livez</c> and <c>/readyz</c>.
 /// </summary>
-/// <param name="api">The node's services.</param>
 internal sealed class Probes(Http.HttpServices api)
 {
     private const string Version = "/version";

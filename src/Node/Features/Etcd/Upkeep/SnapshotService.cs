@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// The method <c>Snapshot</c> of etcd's <c>Maintenance</c> service. It streams this node's rows and leases as a file
 /// from which etcd can be restored.
 /// </summary>
-/// <param name="api">The node's services.</param>
-/// <param name="headers">Creates response headers.</param>
 internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
 {
     /// <summary>How many bytes of rows are sorted in memory.</summary>

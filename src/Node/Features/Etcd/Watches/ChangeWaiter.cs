@@ -33,7 +33,6 @@ internal sealed class ChangeWaiter : IDisposable
     }
 
     /// <summary>Waits for changes.</summary>
-    /// <param name="stop">Cancels the wait.</param>
     /// <returns>The next events; empty if the history that they are in was compacted, or if the node stops.</returns>
     public async ValueTask<List<Event>> NextAsync(CancellationToken stop)
     {
@@ -61,6 +60,5 @@ internal sealed class ChangeWaiter : IDisposable
         return [];
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _watch.Dispose();
 }

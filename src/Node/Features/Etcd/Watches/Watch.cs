@@ -104,7 +104,6 @@ internal sealed class Watch : IDisposable
     /// <summary>The memory that a watch takes.</summary>
     public static long CostOf(WatchCreateRequest request) => Overhead + ((long)CopiesOfKey * request.CalculateSize());
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         Cursor.Dispose();

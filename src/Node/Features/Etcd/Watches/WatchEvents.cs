@@ -46,7 +46,6 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     public bool IsFull => _bytes >= SliceBytes || _failedRevision > 0;
 
     /// <summary>Reads complete revisions. Only a watch that allows fragments may get a part of one.</summary>
-    /// <param name="watch">The watch.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<WatchStep> ReadAsync(Watch watch, CancellationToken stop)
     {
@@ -143,7 +142,6 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         return !_watch.AllowsFragments || !IsFull;
     }
 
-    /// <inheritdoc/>
     public void EndTransaction()
     {
         // End the read after a fragmented revision, by making it count as full. The stream's other watches have waited

@@ -21,7 +21,6 @@ internal sealed class ChunkedRangeWriter : IDisposable
     private readonly CancellationTokenSource _limit;
     private bool _hasRows;
 
-    /// <param name="http">The request.</param>
     /// <param name="length">
     /// The total length of the chunks as protobuf, which parses concatenated chunks as one message.
     /// </param>
@@ -97,7 +96,6 @@ internal sealed class ChunkedRangeWriter : IDisposable
         return await WriteAsync(slice);
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _limit.Dispose();
 
     private void WriteJson(IBufferWriter<byte> output, RangeResponse chunk)

@@ -79,11 +79,9 @@ internal abstract class EtcdMethod : RpcMethod
 internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler) : EtcdMethod
     where T : class, IMessage<T>
 {
-    /// <inheritdoc/>
     public override (IMessage? Request, EtcdStatus? Fault)? TryReceive(IEtcdStream stream) =>
         stream.TryReadSingle(parser) is { } read ? (read.Message, read.Fault) : null;
 
-    /// <inheritdoc/>
     public override async ValueTask<(IMessage? Request, EtcdStatus? Fault)> ReceiveAsync(
         IEtcdStream stream,
         CancellationToken stop
@@ -93,7 +91,6 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
         return (request, request is null ? fault ?? EtcdStatus.NoMessage : null);
     }
 
-    /// <inheritdoc/>
     public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request) =>
         RespondAsync(call, (T)request!);
 
@@ -115,10 +112,8 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 /// <summary>A method whose client or server may send any number of messages.</summary>
 internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdStatus>> handler) : EtcdMethod
 {
-    /// <inheritdoc/>
     public override bool IsStream => true;
 
-    /// <inheritdoc/>
     public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request) =>
         // Snapshot is the only stream that is audited, and its request has no fields.
         Action is null

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <summary>
 /// The gRPC status that ends a call. Clients compare both the code and the text, so the constants match etcd's exactly.
 /// </summary>
-/// <param name="Code">The code.</param>
 /// <param name="Text">The text; empty for success.</param>
 internal sealed record EtcdStatus(StatusCode Code, string Text)
 {

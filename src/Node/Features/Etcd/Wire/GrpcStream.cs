@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <summary>
 /// The server side of one gRPC call over HTTP/2: its messages, deadline and status (grpc/grpc, doc/PROTOCOL-HTTP2.md).
 /// </summary>
-/// <param name="http">The request.</param>
 /// <param name="bodies">Provides the budget for long messages.</param>
 /// <param name="decodeLimiter">Queues the decoding of compressed and long messages.</param>
 /// <param name="maxLength">The maximum length of a message.</param>
@@ -98,7 +97,6 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => GrpcFrames.TryReadSingle(http.Request.BodyReader, parser, maxLength, this);
 
-    /// <inheritdoc/>
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadSingleAsync<T>(
         MessageParser<T> parser,
         CancellationToken stop
@@ -128,7 +126,6 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask<bool> ReserveAsync(int length, CancellationToken stop) =>
         TryReserve(length)
         || (
@@ -265,7 +262,6 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     }
 
     /// <summary>Parses the client's timeout: at most eight digits and a unit.</summary>
-    /// <param name="headers">The request's headers.</param>
     /// <param name="wait">The timeout; null if the client sent none.</param>
     /// <returns>The error; null if the header is valid or absent.</returns>
     public static EtcdStatus? ReadTimeout(IHeaderDictionary headers, out TimeSpan? wait)

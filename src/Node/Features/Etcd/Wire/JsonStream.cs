@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// One call through etcd's JSON gateway. Fields have their protobuf names, 64-bit numbers are strings, and bytes are
 /// base64. A streaming method responds with lines of <c>{"result":…}</c>.
 /// </summary>
-/// <param name="http">The request.</param>
 /// <param name="bodies">Receives the body within its budget.</param>
 /// <param name="decodeLimiter">Queues the decoding of long messages.</param>
 /// <param name="isStream">Whether the method streams.</param>
@@ -72,7 +71,6 @@ internal sealed class JsonStream(
     /// <summary>Has nothing to wait for, because the first read receives the complete body.</summary>
     public ValueTask EndReadingAsync(CancellationToken stop) => default;
 
-    /// <inheritdoc/>
     public async ValueTask WriteAsync(IMessage message)
     {
         if (!http.Response.HasStarted)
@@ -99,7 +97,6 @@ internal sealed class JsonStream(
         _stall.End();
     }
 
-    /// <inheritdoc/>
     public void AbortIfStalled(TimeSpan limit)
     {
         if (_stall.Exceeds(limit))

@@ -122,7 +122,6 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     /// <summary>Does not wait, because a response on a WebSocket never cuts off what the client is sending.</summary>
     public ValueTask EndReadingAsync(CancellationToken stop) => default;
 
-    /// <inheritdoc/>
     public ValueTask WriteAsync(IMessage message) =>
         SendAsync(Encoding.UTF8.GetBytes($"{{\"result\":{GatewayJson.Format(message)}}}"), _gone.Token);
 
@@ -158,7 +157,6 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         _requests.Writer.TryComplete();

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>Retains the history that subscriptions have not delivered yet.</summary>
 internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHistoryHolder
 {
-    /// <inheritdoc/>
     public IEnumerable<HistoryHold> HoldsIn(IRowReader rows)
     {
         foreach (var subscription in SubscriptionRow.Names(rows).Select(name => SubscriptionRow.Find(rows, name)!))
@@ -18,6 +17,5 @@ internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHi
         }
     }
 
-    /// <inheritdoc/>
     public Task SavePositionsAsync(CancellationToken cancellation) => subscriptions.SavePositionsAsync(cancellation);
 }

@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </remarks>
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
-    /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         SubscriptionChecks.Authorize(caller, input.Definition);
 

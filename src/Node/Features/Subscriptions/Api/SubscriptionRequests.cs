@@ -143,7 +143,6 @@ internal static class SubscriptionRequests
     }
 
     /// <summary>On the leader: finds a subscription, checks the caller's access to it, and runs a step on it.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="name">The subscription.</param>
     /// <param name="step">What to do with the subscription.</param>
     /// <param name="body">The request's body, for the leader.</param>

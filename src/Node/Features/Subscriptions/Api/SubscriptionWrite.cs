@@ -27,7 +27,6 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <remarks>Access to the stored subscription is checked on the leader, against the row that is replaced.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Read);
 
-    /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -73,7 +72,6 @@ internal abstract class SubscriptionWrite(string name) : Write
         );
     }
 
-    /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         // Makes the leader serve the subscription immediately, rather than at its next poll.
@@ -152,7 +150,6 @@ internal abstract class SubscriptionWrite(string name) : Write
 /// <summary>Removes a subscription with its progress, its secrets and its dead letters.</summary>
 internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
 {
-    /// <inheritdoc/>
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
@@ -187,7 +184,6 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
     /// </summary>
     public override bool FreesHistory => from is null or 0;
 
-    /// <inheritdoc/>
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
@@ -212,7 +208,6 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
 /// <param name="key">The key that the caller supplies; null to generate one.</param>
 internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite(name)
 {
-    /// <inheritdoc/>
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,

@@ -19,7 +19,6 @@ internal static class WorkerRequests
     public const int MaxEvents = 1000;
 
     /// <summary>Claims events, and waits for some if none is ready.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="name">The subscription.</param>
     /// <param name="max">The maximum number of events.</param>
     /// <param name="wait">How long to wait for the first.</param>

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// subscription, the history and the revision's timeline, as in <c>812-0-3f9c07d2a41be655</c>. So a revision that comes
 /// twice, after a restore or a rollback, has other ids.
 /// </summary>
-/// <param name="history">The cluster's history.</param>
 /// <param name="store">Provides the timelines.</param>
 /// <param name="name">
 /// The subscription; null for one that was created before state version 6. Those share a short mark, which is retained

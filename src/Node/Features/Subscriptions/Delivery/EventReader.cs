@@ -125,7 +125,6 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _cursor.Dispose();
 
     // Passes a change to the sink, unless the sink has it or the filter drops it. Returns false to end the slice.

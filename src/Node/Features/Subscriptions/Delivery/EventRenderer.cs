@@ -93,7 +93,6 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     public byte[]? Render(DeadLetter letter) =>
         ComposeLetter(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
 
-    /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
     /// <summary>

@@ -45,7 +45,6 @@ internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events
     /// <summary>The length of its events.</summary>
     public long Bytes => Events.Sum(static one => (long)one.Json.Length);
 
-    /// <inheritdoc/>
     public void Dispose() => Memory.Dispose();
 }
 
@@ -54,8 +53,6 @@ internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events
 /// <param name="Revision">The revision of the change.</param>
 /// <param name="At">The time of the change.</param>
 /// <param name="Op">insert, update, delete or snapshot.</param>
-/// <param name="Table">The row's table.</param>
-/// <param name="Key">The row's key.</param>
 /// <param name="Attempt">Which attempt this is, from 1.</param>
 /// <param name="Json">The complete event, as a worker sees it.</param>
 internal sealed record DeliveredEvent(

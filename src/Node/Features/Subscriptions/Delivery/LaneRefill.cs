@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// events to the window. Not thread-safe.
 /// </summary>
 /// <param name="subscription">The subscription that has the lanes.</param>
-/// <param name="services">The node's services.</param>
 /// <param name="wake">Called when there may be more.</param>
 internal sealed class LaneRefill(Subscription subscription, SubscriptionServices services, Action wake)
     : IEventSink,
@@ -57,7 +56,6 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         return await _reader!.ReadAsync(awaited: firstReader - 1, cancellation) || !IsRefilling();
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _reader?.Dispose();

@@ -99,7 +99,6 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     /// Frees memory by removing a lane's newest changes, as far as reading them again from the change log loses
     /// nothing.
     /// </summary>
-    /// <param name="laneNumber">The lane.</param>
     /// <param name="keep">How many changes stay at least; 1 or more.</param>
     /// <returns>The removed ones, oldest first.</returns>
     public List<PendingEvent> Trim(ulong laneNumber, int keep)

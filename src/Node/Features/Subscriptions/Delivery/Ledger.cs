@@ -216,8 +216,6 @@ internal sealed partial class Ledger
     }
 
     /// <summary>Applies a worker's verdicts: all of them, or none. A repeated verdict changes nothing.</summary>
-    /// <param name="claim">The worker's claim.</param>
-    /// <param name="verdicts">The verdicts.</param>
     /// <param name="open">How many events the claim still holds.</param>
     /// <returns>An event that the claim does not hold; null when the verdicts were applied.</returns>
     public EventPosition? Settle(long claim, IReadOnlyList<WorkerVerdict> verdicts, out int open)

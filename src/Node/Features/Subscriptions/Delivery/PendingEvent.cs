@@ -7,8 +7,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 /// <param name="Time">When it happened, in microseconds since 1970 (UTC).</param>
 /// <param name="Op">insert, update, delete or snapshot.</param>
-/// <param name="Table">The row's table.</param>
-/// <param name="Key">The row's key.</param>
 /// <param name="Site">The site that wrote it; null unless the table is shared.</param>
 /// <param name="Lane">Events with the same number are delivered in order.</param>
 internal sealed record EventMetadata(long Time, string Op, string Table, byte[] Key, string? Site, ulong Lane)

@@ -8,10 +8,8 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>The services of a node that subscriptions use.</summary>
-/// <param name="Consensus">The node's consensus.</param>
 /// <param name="Hub">The node's changes, and its rows.</param>
 /// <param name="Tables">The node's definitions, which all subscriptions share.</param>
-/// <param name="Budgets">The node's budgets.</param>
 /// <param name="Cluster">The cluster's id.</param>
 /// <param name="Time">The clock.</param>
 /// <param name="Log">Receives a warning when a subscription stops delivering.</param>

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Runs all subscriptions on the leader. It loads each from its stored definition, reloads it when that changes, and
 /// triggers its periodic saving. In a cluster without subscriptions it only polls for new ones.
 /// </summary>
-/// <param name="services">The node's services.</param>
 internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyncDisposable
 {
     /// <summary>The maximum number of subscriptions in a cluster.</summary>
@@ -76,7 +75,6 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     }
 
     /// <summary>Finds a subscription as it is defined now, and begins to serve it if it is new.</summary>
-    /// <param name="name">Its name.</param>
     /// <param name="found">The subscription; null when there is none.</param>
     /// <returns>False when this node does not lead, or <see cref="LeadsAsync"/> has not shown that yet.</returns>
     public bool TryFind(string name, out Subscription? found)
@@ -148,7 +146,6 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();

@@ -6,8 +6,6 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>A subscription's stored row, with its parsed definition.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Row">Its row.</param>
 internal sealed record SubscriptionRow(string Name, Row Row)
 {
     public SubscriptionDefinition Definition { get; } = SubscriptionDefinition.Read(Row.Value);

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="survey">Returns the subscriptions' status; empty on a node that does not lead.</param>
 internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus>> survey) : ICollector
 {
-    /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         foreach (var status in survey())

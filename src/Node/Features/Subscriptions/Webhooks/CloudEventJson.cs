@@ -5,7 +5,6 @@ using RaftCluster.Node.Core.Changes;
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
 /// <summary>Writes events in the JSON format of CloudEvents 1.0, with the plain event as <c>data</c>.</summary>
-/// <param name="cluster">The cluster's name.</param>
 internal sealed class CloudEventJson(string cluster)
 {
     /// <summary>Routers copy the subject into a header, so a longer key is left out of it.</summary>
@@ -16,7 +15,6 @@ internal sealed class CloudEventJson(string cluster)
     );
 
     /// <summary>Writes an event.</summary>
-    /// <param name="output">The output.</param>
     /// <param name="json">The plain event, as a worker receives it.</param>
     public void Write(IBufferWriter<byte> output, ReadOnlySpan<byte> json)
     {

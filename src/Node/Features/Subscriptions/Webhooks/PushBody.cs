@@ -13,7 +13,6 @@ internal readonly record struct PushBody(string Id, string ContentType, ReadOnly
 
 /// <summary>Makes the bodies of one subscription's requests.</summary>
 /// <param name="format">The events' format.</param>
-/// <param name="cluster">The cluster's name.</param>
 /// <param name="inBatches">
 /// Whether every body is a list, even of one event, so that a receiver gets only one shape.
 /// </param>

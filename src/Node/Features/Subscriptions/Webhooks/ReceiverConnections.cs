@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 /// </summary>
 internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Socket, Reservation? Memory) : IDisposable
 {
-    /// <inheritdoc/>
     public void Dispose()
     {
         Sender.Dispose();
@@ -24,7 +23,6 @@ internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Sock
 /// </summary>
 /// <param name="name">The subscription.</param>
 /// <param name="maximum">The maximum number of connections.</param>
-/// <param name="budgets">The node's budgets.</param>
 /// <param name="newSender">Makes a sender.</param>
 internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets budgets, Func<WebhookSender> newSender)
 {

@@ -8,9 +8,7 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 /// Pushes the events of subscriptions to their receivers. It decides nothing about order or retries: it sends what it
 /// is handed, and reports how that ended.
 /// </summary>
-/// <param name="options">The node's options.</param>
 /// <param name="budgets">The node's budgets, of which each connection takes a socket.</param>
-/// <param name="time">The clock.</param>
 /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
 internal sealed class WebhookPusher(
     NodeOptions options,

@@ -22,7 +22,6 @@ internal sealed class WebhookSender : IDisposable
     private readonly CancellationTokenSource _closed = new();
 
     /// <param name="allowed">What the node's option allows.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
     public WebhookSender(HostAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {
@@ -82,7 +81,6 @@ internal sealed class WebhookSender : IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         // Otherwise the handler would keep connecting after the request was cancelled, with a socket that no budget

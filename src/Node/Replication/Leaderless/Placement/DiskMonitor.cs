@@ -207,11 +207,11 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
             // The tables take turns, so that a poll costs the same however many there are.
             var tables = services.Tables.Placed;
             IReadOnlyList<Table> nextTable = tables.Count == 0 ? [] : [tables[(int)(member.Polls++ % tables.Count)]];
-            var reply = await RequestDiskAsync(node, nextTable).ConfigureAwait(false);
+            var reply = await RequestDiskAsync(node, nextTable);
             if (reply is not null && tables.Count > 1 && MayHaveNewerLayouts(member, reply))
             {
                 // Collect all layouts before the disk counts as responding.
-                reply = await RequestDiskAsync(node, tables).ConfigureAwait(false);
+                reply = await RequestDiskAsync(node, tables);
             }
 
             lock (_gate)
@@ -239,9 +239,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
             .Select(table => StorageKeys.Partition(table.Created, number: 0))
             .DefaultIfEmpty()
             .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
-        var responses = await server
-            .RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
-            .ConfigureAwait(false);
+        var responses = await server.RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads);
         return responses is null ? null : DiskReply.Of(responses[0]);
     }
 

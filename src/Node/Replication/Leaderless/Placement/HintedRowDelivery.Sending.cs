@@ -37,7 +37,7 @@ internal sealed partial class HintedRowDelivery
         var reached = 0ul;
         foreach (var (ownerIndex, node) in replicaSet.Nodes.Index().Where(owner => owner.Item != services.Options.Node))
         {
-            var response = await probes[node].WaitAsync(stop).ConfigureAwait(false);
+            var response = await probes[node].WaitAsync(stop);
             if (response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[ownerIndex])
             {
                 reached |= 1ul << ownerIndex;
@@ -73,9 +73,8 @@ internal sealed partial class HintedRowDelivery
             var generation = services.Gossip.State.Generation;
             var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
-                    targets.Select(ownerIndex => SendRowsAsync(replicaSet, ownerIndex, page.Rows, generation, stop))
-                )
-                .ConfigureAwait(false);
+                targets.Select(ownerIndex => SendRowsAsync(replicaSet, ownerIndex, page.Rows, generation, stop))
+            );
             if (delivered.Contains(false))
             {
                 return false;
@@ -83,12 +82,12 @@ internal sealed partial class HintedRowDelivery
 
             if (reachesAll && page.Rows.Count > 0)
             {
-                await RemoveAsync(replica, partition, replicaSet.Version, page.Rows).ConfigureAwait(false);
+                await RemoveAsync(replica, partition, replicaSet.Version, page.Rows);
             }
 
             // Deliveries share the rate limit of moves.
             remaining = remaining.After(page.Range);
-            await services.MoveRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+            await services.MoveRateLimit.PaceAsync(page.Bytes, stop);
         }
 
         return true;
@@ -115,9 +114,12 @@ internal sealed partial class HintedRowDelivery
         // First find out which records the owner already has. Each read carries the hash of the local record, and the
         // owner responds with Same if its own matches. Its other records are not needed. Null means a failed request.
         var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, known: row.Record));
-        var comparisons = await services
-            .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], reads, stop, keepsRecords: false)
-            .ConfigureAwait(false);
+        var comparisons = await services.Peers.RequestAllAsync(
+            replicaSet.Nodes[ownerIndex],
+            reads,
+            stop,
+            keepsRecords: false
+        );
         if (comparisons is null || !AreFromExpectedDisk(comparisons))
         {
             return false;
@@ -134,9 +136,7 @@ internal sealed partial class HintedRowDelivery
 
         var writes = rows.Where((_, number) => comparisons[number].Kind != ReplicaResponseKind.Same)
             .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
-        var stored = await services
-            .Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop)
-            .ConfigureAwait(false);
+        var stored = await services.Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
         return stored is not null && AreFromExpectedDisk(stored);
 
@@ -159,17 +159,17 @@ internal sealed partial class HintedRowDelivery
 
         // This node may be a former owner, whose disk still has the old layout. Store the new one first, or after a
         // crash it would serve the partition again, without the rows.
-        await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
+        await services.Layouts.PersistAsync(StorageKeys.TableOf(partition));
 
         // Record the removal before it happens. That stores two things for the partition:
         // - A new writer id for this node. Each write replaces all earlier ones with the same id, so under the old id
         //   its next write would replace the removed versions without having seen them.
         // - The current generation, say 7, as the last one in which this node had hinted rows. Tombstone sweeps ask for
         //   it, because a hinted row that is still in flight could bring a deleted one back.
-        await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
-        await replica
-            .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])
-            .ConfigureAwait(false);
+        await replica.RecordRemovalAsync(partition, generation);
+        await replica.ApplyAsync([
+            .. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored))),
+        ]);
 
         // Runs on the replica's writer, and returns the row's new record. An empty one (default) removes the row.
         ReadOnlyMemory<byte> RemoveIfSame(StoredReplicaRow delivered, ReadOnlyMemory<byte> stored)

@@ -88,8 +88,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCountOf(table.Created));
             if (tableInputs != state.InputsWhenEmpty)
             {
-                var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop)
-                    .ConfigureAwait(false);
+                var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop);
                 var isEmpty = remainingInTable == 0 && !isBlocked;
                 state.InputsWhenEmpty = isEmpty ? tableInputs : null;
                 remaining += remainingInTable;
@@ -139,8 +138,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
                 continue;
             }
 
-            var isEmptied = await DeliverIfDueAsync(replica, state, partition, replicaSet, writeCount, probes, stop)
-                .ConfigureAwait(false);
+            var isEmptied = await DeliverIfDueAsync(replica, state, partition, replicaSet, writeCount, probes, stop);
             remaining += isEmptied ? 0 : 1;
         }
 
@@ -159,14 +157,14 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         CancellationToken stop
     )
     {
-        var reached = await ProbeOwnersAsync(replicaSet, probes, stop).ConfigureAwait(false);
+        var reached = await ProbeOwnersAsync(replicaSet, probes, stop);
         var delivery = new Delivery(replicaSet.Version, reached, writeCount);
         if (!IsDeliveryDue(state, partition, delivery))
         {
             return false;
         }
 
-        var isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
+        var isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop);
         if (!isDelivered)
         {
             return false;

@@ -136,10 +136,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         if (Find(table) is { IsPersisted: false } cached)
         {
             // The write waits in a queue, and the callback supplies the layout that is newest when its turn comes.
-            await local
-                .Open()
-                .StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, cached).Encoded)
-                .ConfigureAwait(false);
+            await local.Open().StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, cached).Encoded);
             cached.IsPersisted = true;
         }
     }
@@ -213,7 +210,6 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// A quorum counts a response only if that is the disk which the layout names.
     /// </summary>
     /// <param name="requests">All requests of the frame.</param>
-    /// <param name="responses">Their responses.</param>
     /// <param name="first">The index of the first added request.</param>
     public void ReceiveLayouts(List<ReplicaRequest> requests, ReplicaResponse[] responses, int first)
     {

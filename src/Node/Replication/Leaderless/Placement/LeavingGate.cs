@@ -57,7 +57,7 @@ internal sealed class LeavingGate(
             );
         }
 
-        return await HandOffAsync(node, cancellation).ConfigureAwait(false);
+        return await HandOffAsync(node, cancellation);
     }
 
     /// <summary>
@@ -73,9 +73,7 @@ internal sealed class LeavingGate(
             // It may have died a moment ago. If it were marked as leaving then, its removal would need an operator (see
             // the remarks above). So first check that it responds, by asking for its disk id, which needs no table.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0)];
-            var responses = await server
-                .RequestAsync(node, probe, cancellation, PeerChannel.CopyReads)
-                .ConfigureAwait(false);
+            var responses = await server.RequestAsync(node, probe, cancellation, PeerChannel.CopyReads);
             if (responses is null)
             {
                 return new RemovalWait(why, IsFinal: false);
@@ -84,20 +82,18 @@ internal sealed class LeavingGate(
             // Commit the weight 0, and wake the loop that runs PartitionMover, which then moves the member's partitions
             // away. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
-            await services
-                .Layouts.Rows.ChangeSettingsAsync(latest => MarkLeaving(latest, node), cancellation)
-                .ConfigureAwait(false);
+            await services.Layouts.Rows.ChangeSettingsAsync(latest => MarkLeaving(latest, node), cancellation);
             wakeMaintenance();
             var started = services.Time.GetTimestamp();
             while (services.Time.GetElapsedTime(started) <= _timeLimit)
             {
-                if (await DescribeRemainingRowsAsync(node, cancellation).ConfigureAwait(false) is not { } remaining)
+                if (await DescribeRemainingRowsAsync(node, cancellation) is not { } remaining)
                 {
                     return null;
                 }
 
                 why = remaining;
-                await Task.Delay(_pollInterval, services.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, cancellation);
             }
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -164,8 +160,7 @@ internal sealed class LeavingGate(
         }
 
         var tables = services.Tables.Placed;
-        return DescribeOwnedPartitions(node, tables, settings)
-            ?? await DescribeHintedRowsAsync(node, tables, stop).ConfigureAwait(false);
+        return DescribeOwnedPartitions(node, tables, settings) ?? await DescribeHintedRowsAsync(node, tables, stop);
     }
 
     /// <summary>Describes the first table of which a member still owns partitions; null if there is none.</summary>
@@ -202,8 +197,7 @@ internal sealed class LeavingGate(
     {
         foreach (var chunk in tables.Chunk(TablesAtOnce))
         {
-            var mayHaveRows = await Task.WhenAll(chunk.Select(table => MayHaveHintedRowsAsync(node, table, stop)))
-                .ConfigureAwait(false);
+            var mayHaveRows = await Task.WhenAll(chunk.Select(table => MayHaveHintedRowsAsync(node, table, stop)));
             if (chunk.Where((_, at) => mayHaveRows[at]).FirstOrDefault() is { } unfinished)
             {
                 return $"{node} has yet to bring its rows of {unfinished.Name} to all of their owners, so retry; "
@@ -224,7 +218,7 @@ internal sealed class LeavingGate(
             .Of(table)
             .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
             .Prepend(services.Layouts.FenceRequest(table.Created));
-        var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+        var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads);
 
         // Null means that a request has failed. The first response is that to the fence.
         return responses is null || responses.Skip(1).Any(HasHintedRowsNow);

@@ -44,7 +44,7 @@ internal sealed partial class PartitionJobs
     {
         try
         {
-            await _permits.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            await _permits.WaitAsync(_stopping.Token);
             try
             {
                 lock (_gate)
@@ -52,7 +52,7 @@ internal sealed partial class PartitionJobs
                     _openBatches.Remove(table);
                 }
 
-                await FillSmallAsync(table, batch).ConfigureAwait(false);
+                await FillSmallAsync(table, batch);
             }
             finally
             {
@@ -68,7 +68,7 @@ internal sealed partial class PartitionJobs
     /// <summary>Compares a batch's partitions with their sources, and records those that finish with all.</summary>
     private async Task FillSmallAsync(long table, FillBatch batch)
     {
-        await services.Layouts.PersistAsync(table).ConfigureAwait(false);
+        await services.Layouts.PersistAsync(table);
 
         // A comparison of several partitions needs them in ascending order, and each only once.
         var moves = batch
@@ -89,7 +89,7 @@ internal sealed partial class PartitionJobs
                 continue;
             }
 
-            var finishedCount = await CompareSmallAsync(table, source, fromSource).ConfigureAwait(false);
+            var finishedCount = await CompareSmallAsync(table, source, fromSource);
             var unfinished = fromSource.Skip(finishedCount).Select(move => move.Fill.Partition).ToHashSet();
             moves.RemoveAll(move => unfinished.Contains(move.Fill.Partition));
         }
@@ -107,7 +107,7 @@ internal sealed partial class PartitionJobs
     {
         var stop = _stopping.Token;
         var fence = services.Layouts.FenceRequest(table);
-        var responses = await services.Peers.RequestAllAsync(source.Node, [fence], stop).ConfigureAwait(false);
+        var responses = await services.Peers.RequestAllAsync(source.Node, [fence], stop);
         if (responses is not [var fenced] || fenced.Disk != source.Id)
         {
             // The source does not respond, or has lost the disk that the layout names.
@@ -121,7 +121,7 @@ internal sealed partial class PartitionJobs
         for (var pages = 0; pages < maxPages && remaining.Count > 0; pages++)
         {
             var comparison = new ReplicaComparison(services, source.Node, services.MoveRateLimit) { Disk = source.Id };
-            var (count, _) = await comparison.RunSmallAsync(remaining, stop).ConfigureAwait(false);
+            var (count, _) = await comparison.RunSmallAsync(remaining, stop);
             if (count == 0)
             {
                 // The next partition is too large for one page, or the comparison had to stop.

@@ -42,7 +42,6 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
     /// <summary>Builds the request for a job.</summary>
     /// <param name="kind"><see cref="ReplicaRequestKind.Fill"/> or <see cref="ReplicaRequestKind.Repair"/>.</param>
-    /// <param name="partition">The partition.</param>
     /// <param name="ticket">
     /// Distinguishes the job from earlier ones. For a fill, it is the version of the table's layout (the list of its
     /// partitions' owners) in which the move started.
@@ -102,7 +101,6 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -144,7 +142,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         var batch = kind == ReplicaRequestKind.Fill ? AddToBatch(new Fill(partition, ticket, sources)) : null;
         job.Work = BackgroundTasks.QueueJobAsync(
             "partition transfer",
-            async () => job.Result = await RunAsync(kind, partition, ticket, sources, batch).ConfigureAwait(false)
+            async () => job.Result = await RunAsync(kind, partition, ticket, sources, batch)
         );
 
         // Remove the ended jobs only when the list is about to grow, so that starting thousands takes linear time.
@@ -172,7 +170,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         {
             if (batch is not null)
             {
-                await batch.Work.ConfigureAwait(false);
+                await batch.Work;
                 if (batch.Filled.Contains((partition, ticket)))
                 {
                     // The leader needs no counts of a fill.
@@ -183,12 +181,12 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
             var isDistant = services.ReplicasOf(partition).Nodes.Any(node => services.Peers.WindowTo(node).IsLinkLong);
             var permits = isDistant ? _distantPermits : _permits;
-            await permits.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            await permits.WaitAsync(_stopping.Token);
             try
             {
                 return kind == ReplicaRequestKind.Fill
-                    ? await FillAsync(partition, ticket, sources).ConfigureAwait(false)
-                    : await RepairAsync(partition, sources).ConfigureAwait(false);
+                    ? await FillAsync(partition, ticket, sources)
+                    : await RepairAsync(partition, sources);
             }
             finally
             {
@@ -212,11 +210,11 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {
         // This node stores the layout with the move too, before it fetches any row.
-        await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
+        await services.Layouts.PersistAsync(StorageKeys.TableOf(partition));
         var replicaSet = services.ReplicasOf(partition);
 
         var result = IsStillMovingHere(replicaSet, layoutVersion)
-            ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
+            ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit)
             : null;
         services.Metrics.Moved.Add(result is null ? 0 : 1);
         return result;
@@ -236,7 +234,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     private async Task<ComparisonResult?> RepairAsync(long partition, ulong sources)
     {
         var replicaSet = services.ReplicasOf(partition);
-        var first = await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false);
+        var first = await CompareAsync(partition, replicaSet, sources, rateLimit: null);
 
         // The comparison has failed (null), or found nothing that this node could pass on.
         if (first is not { Fetched: > 0 })
@@ -246,7 +244,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
         // The owners are compared one after the other. So the first may lack rows that were fetched from the last,
         // and a second pass sends it those.
-        if (await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false) is not { } second)
+        if (await CompareAsync(partition, replicaSet, sources, rateLimit: null) is not { } second)
         {
             return null;
         }
@@ -280,7 +278,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
             }
 
             var fence = services.Layouts.FenceRequest(StorageKeys.TableOf(partition));
-            var responses = await services.Peers.RequestAllAsync(node, [fence], stop).ConfigureAwait(false);
+            var responses = await services.Peers.RequestAllAsync(node, [fence], stop);
             if (responses is not [var fenced] || !replicaSet.IsFromExpectedDisk(at, fenced))
             {
                 return null;
@@ -292,7 +290,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
                 Disk = fenced.Disk,
                 SetVersion = replicaSet.Version,
             };
-            var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
+            var result = await comparison.RunAsync(partition, stop);
             if (!result.IsFinished)
             {
                 return null;

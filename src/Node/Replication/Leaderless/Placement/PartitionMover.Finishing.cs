@@ -16,7 +16,6 @@ internal sealed partial class PartitionMover
     /// Completes the moves whose new owners have all rows, and cancels those that can't finish. The caller commits the
     /// result, and calls this again while moves remain.
     /// </summary>
-    /// <param name="table">The table.</param>
     /// <param name="layouts">The layout of each partition, by its number. It is changed in place.</param>
     /// <param name="members">The current members, with their disks.</param>
     /// <param name="version">The version of the table's next layout.</param>
@@ -36,7 +35,7 @@ internal sealed partial class PartitionMover
         LimitMovesToLowDisks(cancelled.Select(number => layouts[number]), members);
 
         var running = moving.Except(cancelled).ToList();
-        var filled = await PollFillsAsync(table, running, layouts, members, stop).ConfigureAwait(false);
+        var filled = await PollFillsAsync(table, running, layouts, members, stop);
 
         // A cancelled move keeps the current owners, and a completed one switches to the next.
         cancelled.ForEach(number => layouts[number] = new PartitionLayout(version, layouts[number].Owners, Next: []));
@@ -61,7 +60,7 @@ internal sealed partial class PartitionMover
             .SelectMany(number => layouts[number].Fetchers.Select(disk => (Disk: disk, Number: number)))
             .GroupBy(fill => fill.Disk, fill => fill.Number);
         var polls = numbersByFetcher.Select(fills => FillAsync(table, fills.Key, [.. fills], layouts, members, stop));
-        var unfilledByFetcher = await Task.WhenAll(polls).ConfigureAwait(false);
+        var unfilledByFetcher = await Task.WhenAll(polls);
         return [.. numbers.Except(unfilledByFetcher.SelectMany(unfilled => unfilled))];
     }
 
@@ -107,14 +106,12 @@ internal sealed partial class PartitionMover
 
         // The disk may not know of these moves yet, so a fence request goes first, which makes it store the layout. So
         // the response for numbers[at] is responses[at + 1]. If any request fails, responses is null.
-        var responses = await server
-            .RequestAsync(
-                disk.Node,
-                requests.Prepend(services.Layouts.FenceRequest(table.Created)),
-                stop,
-                PeerChannel.CopyReads
-            )
-            .ConfigureAwait(false);
+        var responses = await server.RequestAsync(
+            disk.Node,
+            requests.Prepend(services.Layouts.FenceRequest(table.Created)),
+            stop,
+            PeerChannel.CopyReads
+        );
         return [.. numbers.Where((_, at) => !IsFilled(responses?[at + 1]))];
 
         // A response from another disk means that the node has lost the one that the move names. The result is null

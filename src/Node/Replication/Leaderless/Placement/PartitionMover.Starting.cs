@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class PartitionMover
 {
     /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
-    /// <param name="table">The table.</param>
     /// <param name="current">Its committed layout.</param>
     /// <param name="layouts">
     /// The layouts to commit next, by partition number. The caller has already ended the finished moves in them, and

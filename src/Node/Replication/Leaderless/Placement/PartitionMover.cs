@@ -62,7 +62,7 @@ internal sealed partial class PartitionMover(
     {
         while (services.Layouts.Rows.IsLeader)
         {
-            var busyTables = await RunRoundAsync(stop).ConfigureAwait(false);
+            var busyTables = await RunRoundAsync(stop);
             if (busyTables == 0)
             {
                 return;
@@ -70,15 +70,14 @@ internal sealed partial class PartitionMover(
 
             // A round polls every pending move, so rounds over many tables are further apart.
             var pause = _pause * Math.Ceiling((double)busyTables / TablesAtOnce);
-            await Task.Delay(pause < _betweenCommits ? pause : _betweenCommits, services.Time, stop)
-                .ConfigureAwait(false);
+            await Task.Delay(pause < _betweenCommits ? pause : _betweenCommits, services.Time, stop);
         }
     }
 
     /// <summary>Advances the moves of all tables once, and returns how many tables to check again soon.</summary>
     private async Task<int> RunRoundAsync(CancellationToken stop)
     {
-        if (services.Tables.Placed.Count > 0 && !await RecordDisksAsync(stop).ConfigureAwait(false))
+        if (services.Tables.Placed.Count > 0 && !await RecordDisksAsync(stop))
         {
             // Plans are made from the recorded disks, so nothing may move. ReplicaMaintenance starts the loop again.
             return 0;
@@ -99,7 +98,7 @@ internal sealed partial class PartitionMover(
         {
             if (row.Table == DroppedTable)
             {
-                await services.Layouts.Rows.RemoveAsync(row, stop).ConfigureAwait(false);
+                await services.Layouts.Rows.RemoveAsync(row, stop);
             }
             else if (tables.TryGetValue(row.Table, out var table) && !IsAtRest(table, members))
             {
@@ -108,7 +107,7 @@ internal sealed partial class PartitionMover(
         }
 
         ForgetTablesExcept(tables);
-        var busyTables = await AdvanceTablesAsync(pending, stop).ConfigureAwait(false);
+        var busyTables = await AdvanceTablesAsync(pending, stop);
         var areAllAtRest = pending.Count == 0 && !layoutRows.Exists(row => row.Table == DroppedTable);
         _allAtRestWith = areAllAtRest ? (inputs, members) : null;
         return busyTables;
@@ -117,8 +116,8 @@ internal sealed partial class PartitionMover(
     /// <summary>Polls the members, and records their current disks in the log; false if that commit fails.</summary>
     private async Task<bool> RecordDisksAsync(CancellationToken stop)
     {
-        await PollMembersAsync(stop).ConfigureAwait(false);
-        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.WithReports, stop).ConfigureAwait(false);
+        await PollMembersAsync(stop);
+        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.WithReports, stop);
 
         // A null proposal means that the log already has these disks.
         return proposal is null or Proposal.Done;
@@ -139,12 +138,11 @@ internal sealed partial class PartitionMover(
         var busyTables = 0;
         foreach (var chunk in tables.Chunk(TablesAtOnce))
         {
-            var results = await Task.WhenAll(chunk.Select(entry => AdvanceAsync(entry.Table, entry.Row, stop)))
-                .ConfigureAwait(false);
+            var results = await Task.WhenAll(chunk.Select(entry => AdvanceAsync(entry.Table, entry.Row, stop)));
             busyTables += results.Count(isBusy => isBusy);
 
             // Keep polling during a long round, or the members would seem silent, and their moves be cancelled.
-            await PollMembersAsync(stop).ConfigureAwait(false);
+            await PollMembersAsync(stop);
         }
 
         return busyTables;
@@ -184,7 +182,7 @@ internal sealed partial class PartitionMover(
         if (current.Version != TableLayout.VersionOf(row.Value))
         {
             // A restore or a recovery has left a newer layout on a disk than the log has. Commit that one first.
-            return await services.Layouts.Rows.WriteAsync(table, row, current, stop).ConfigureAwait(false);
+            return await services.Layouts.Rows.WriteAsync(table, row, current, stop);
         }
 
         // A recovery starts the next epoch with only one member. Moves then wait until an operator resumes them,
@@ -199,7 +197,7 @@ internal sealed partial class PartitionMover(
         // Change a copy of the partitions' layouts: first end moves, and then start new ones.
         var version = current.NextVersion(services.Options.Epoch);
         var layouts = current.Partitions.ToArray();
-        var ended = await FinishMovesAsync(table, layouts, members, version, stop).ConfigureAwait(false);
+        var ended = await FinishMovesAsync(table, layouts, members, version, stop);
         if (ShouldDelayCommit(table, layouts))
         {
             return true;
@@ -222,7 +220,7 @@ internal sealed partial class PartitionMover(
         var next = current with { Version = version, Partitions = [.. layouts] };
 
         // The write fails if the layout's row or the table's definition has changed since they were read.
-        var isCommitted = await services.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
+        var isCommitted = await services.Layouts.Rows.WriteAsync(table, row, next, stop);
         if (isCommitted)
         {
             _committedAt[table.Created] = services.Time.GetTimestamp();

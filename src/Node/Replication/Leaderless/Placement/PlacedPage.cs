@@ -14,9 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and B, and the second from B and C. So B gets one request for both. If B fails or is late, the next
 /// round asks C for the first partition, and D for the second.
 /// </remarks>
-/// <param name="services">The shared services.</param>
 /// <param name="server">Sends requests to any replica.</param>
-/// <param name="table">The table.</param>
 /// <param name="range">
 /// The remaining range, as storage keys that start with the table's id instead of a partition's.
 /// </param>
@@ -66,7 +64,6 @@ internal sealed class PlacedPage(
     /// <summary>Sends requests until each partition has its quorum, or no owner is left to try.</summary>
     /// <remarks>The caller learns from <see cref="CheckQuorums"/> whether the read has succeeded.</remarks>
     /// <param name="reservation">The memory for the pages; null for no limit. If too small, the read stops.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
     {
         while (true)
@@ -90,7 +87,7 @@ internal sealed class PlacedPage(
             foreach (var ended in _pending.FindAll(request => request.Response.IsCompleted))
             {
                 _pending.Remove(ended);
-                Receive(ended, await ended.Response.ConfigureAwait(false));
+                Receive(ended, await ended.Response);
             }
 
             if (!FitsMemory(reservation))

@@ -34,9 +34,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         {
             var ranges = DequeueBatch(remaining);
             var requests = ranges.Select(CountRequest);
-            var responses = await server
-                .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
-                .ConfigureAwait(false);
+            var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads);
             if (responses is null)
             {
                 return null;
@@ -113,11 +111,11 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         var ticket = services.Options.Environment.NextId();
         var layouts = layout?.Partitions ?? [];
         var owners = layouts.SelectMany(partition => partition.Owners).Distinct().ToList();
-        var responding = await FindRespondingAsync(table, owners, stop).ConfigureAwait(false);
+        var responding = await FindRespondingAsync(table, owners, stop);
         var numbersByFirstResponder = Enumerable
             .Range(0, layouts.Length)
             .ToLookup(number => layouts[number].Owners.FirstOrDefault(responding.Contains));
-        return SumByNode(await Task.WhenAll(owners.Select(CompareOnAsync)).ConfigureAwait(false));
+        return SumByNode(await Task.WhenAll(owners.Select(CompareOnAsync)));
 
         // Runs the jobs of the partitions whose first responding owner is this disk.
         async Task<(string Node, ComparisonResult Result)> CompareOnAsync(Disk disk)
@@ -133,7 +131,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                     RepairRequest(StorageKeys.Partition(table.Created, number), layouts[number], responding, ticket)
                 )
                 .ToList();
-            return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop).ConfigureAwait(false));
+            return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop));
         }
     }
 
@@ -171,9 +169,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         ReplicaRequest[] sendLayout = [services.Layouts.FenceRequest(table.Created)];
         var all = disks.ToList();
         var responses = await Task.WhenAll(
-                all.Select(disk => server.RequestAsync(disk.Node, sendLayout, stop, PeerChannel.CopyReads))
-            )
-            .ConfigureAwait(false);
+            all.Select(disk => server.RequestAsync(disk.Node, sendLayout, stop, PeerChannel.CopyReads))
+        );
         return [.. all.Where((disk, at) => responses[at]?[0].Disk == disk.Id)];
     }
 
@@ -192,10 +189,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         var total = new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
         for (var polls = 1; remaining.Count > 0; polls++)
         {
-            await Task.Delay(_pollInterval, services.Time, stop).ConfigureAwait(false);
-            var responses = await server
-                .RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads)
-                .ConfigureAwait(false);
+            await Task.Delay(_pollInterval, services.Time, stop);
+            var responses = await server.RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads);
 
             if (responses is null)
             {
@@ -206,7 +201,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
             // another owner has stopped responding, only this check ends the loop.
             if (polls % PollsPerOwnerCheck == 0)
             {
-                var stillResponding = await FindRespondingAsync(table, responding, stop).ConfigureAwait(false);
+                var stillResponding = await FindRespondingAsync(table, responding, stop);
                 if (stillResponding.Count < responding.Count)
                 {
                     return total with { IsFinished = false };

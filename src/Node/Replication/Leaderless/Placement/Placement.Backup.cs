@@ -45,8 +45,7 @@ internal sealed partial class Placement
             .ToDictionary(table => table.Created);
         var awaitedRows = rows.Where(row => tables.ContainsKey(StorageKeys.TableOf(row.StorageKey))).ToList();
         var dataRows = awaitedRows.Where(row => !IsEndMarker(row));
-        var results = await Task.WhenAll(dataRows.Select(row => LoadRowAsync(TableOf(row), row, stop)))
-            .ConfigureAwait(false);
+        var results = await Task.WhenAll(dataRows.Select(row => LoadRowAsync(TableOf(row), row, stop)));
         if (!Array.TrueForAll(results, result => result.IsReached))
         {
             // No table's wait ends, because a table must not start to serve requests while rows are missing.
@@ -55,8 +54,7 @@ internal sealed partial class Placement
 
         foreach (var table in awaitedRows.Where(IsEndMarker).Select(TableOf))
         {
-            var hasEndedWait = await ChangeLayoutAsync(table, (layout, _) => layout with { AwaitedBackup = 0 }, stop)
-                .ConfigureAwait(false);
+            var hasEndedWait = await ChangeLayoutAsync(table, (layout, _) => layout with { AwaitedBackup = 0 }, stop);
             if (!hasEndedWait)
             {
                 return null;
@@ -78,7 +76,7 @@ internal sealed partial class Placement
     {
         var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
         var write = ReplicaRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
-        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-        return await quorums.WriteAsync(replica, write, options: default, read: null, stop).ConfigureAwait(false);
+        var replica = await services.Local.OpenAsync(table.Created);
+        return await quorums.WriteAsync(replica, write, options: default, read: null, stop);
     }
 }

@@ -30,10 +30,10 @@ internal sealed partial class Placement
         // Find the disks in the table's layout that still respond.
         var layoutDisks =
             services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.AllDisks).Distinct() ?? [];
-        var respondingDisks = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
+        var respondingDisks = await admin.FindRespondingAsync(table, layoutDisks, stop);
 
         // Any member may take over a lost partition, even one that the layout does not name.
-        var respondingMembers = await FindRespondingMembersAsync(stop).ConfigureAwait(false);
+        var respondingMembers = await FindRespondingMembersAsync(stop);
         if (respondingMembers.Count == 0)
         {
             return false;
@@ -44,7 +44,7 @@ internal sealed partial class Placement
         // Commit the new layout. ChangeLayoutAsync calls the local function below to build it. That function also sets
         // "losses", because they depend on the layout which is replaced.
         List<AcceptedLoss> losses = [];
-        var isCommitted = await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop).ConfigureAwait(false);
+        var isCommitted = await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop);
         if (!isCommitted)
         {
             return false;
@@ -54,7 +54,7 @@ internal sealed partial class Placement
         {
             // Repeat the announcement with the abandoned disks, so that each learns from gossip that it is abandoned.
             services.Gossip.ExpectReturningRows(losses);
-            await services.Gossip.PersistAsync().ConfigureAwait(false);
+            await services.Gossip.PersistAsync();
             LossWarnings.Accepted(services.Logger, table.Name);
         }
 
@@ -85,7 +85,7 @@ internal sealed partial class Placement
     /// <summary>Polls all members now, and returns those that respond, with the disks that they report.</summary>
     private async Task<List<Candidate>> FindRespondingMembersAsync(CancellationToken stop)
     {
-        await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
+        await disks.RefreshAsync(isUrgent: true).WaitAsync(stop);
         var members = disks.Candidates(disks.WithReports(Settings));
         return members.FindAll(member => disks.IsResponding(member.Disk));
     }

@@ -189,7 +189,7 @@ internal sealed partial class Placement(
         round.Start(localCounts: false);
         using (round.CompleteOnCancellation(cancellation))
         {
-            await round.Task.ConfigureAwait(false);
+            await round.Task;
         }
 
         // Both are bit masks over the nodes. Current leaves out those that own the partition only after its move.
@@ -231,13 +231,13 @@ internal sealed partial class Placement(
             var current = services.Layouts.Of(table.Created)!;
             var version = current.NextVersion(services.Options.Epoch);
             var changed = change(current, version) with { Version = version };
-            var isCommitted = await rows.WriteAsync(table, row, changed, stop).ConfigureAwait(false);
+            var isCommitted = await rows.WriteAsync(table, row, changed, stop);
             if (isCommitted)
             {
                 return true;
             }
 
-            await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
+            await Task.Delay(_pause, services.Time, stop);
         }
 
         return false;

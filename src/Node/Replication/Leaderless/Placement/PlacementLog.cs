@@ -19,13 +19,10 @@ internal interface IPlacementLog
 /// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
 internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
-    /// <inheritdoc/>
     public bool IsLeader => consensus.Leadership.Role == Role.Leader;
 
-    /// <inheritdoc/>
     public int StateVersion => consensus.StateVersion;
 
-    /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
 
@@ -33,5 +30,5 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
     /// Waits until this node has applied all that is committed; false if no leader could be confirmed.
     /// </summary>
     public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
-        await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
+        await ReadBarrier.WaitAsync(consensus, cancellation) is not null;
 }

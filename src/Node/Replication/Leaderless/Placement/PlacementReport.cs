@@ -12,7 +12,6 @@ internal sealed record MemberShare(Candidate Member, int Partitions, int Incomin
 /// <summary>
 /// The placement of one table for operators: which members own how many partitions, what is moving, and what is wrong.
 /// </summary>
-/// <param name="Table">The table.</param>
 /// <param name="Layout">Its layout: which disks own each partition.</param>
 /// <param name="Members">The members' shares.</param>
 /// <param name="Waiting">How many partitions should move and have not started to.</param>
@@ -59,7 +58,6 @@ internal sealed record PlacementReport(
     /// and compares that plan with the layout to find the moves that are still to come.
     /// </summary>
     /// <param name="table">A placed table.</param>
-    /// <param name="layout">Its layout.</param>
     /// <param name="settings">The members' disks, zones and weights, and whether moves are paused.</param>
     /// <param name="nodes">The names of all members.</param>
     /// <param name="epoch">The cluster's epoch, which each recovery raises.</param>

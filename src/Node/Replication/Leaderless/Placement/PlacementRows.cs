@@ -89,7 +89,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     {
         var put = Put(table.Name, layout);
         var sameDefinition = new TableRequirement(table.Name, table.Revision);
-        return IsDone(await ProposeAsync(before.Key, before.Revision, put, stop, sameDefinition).ConfigureAwait(false));
+        return IsDone(await ProposeAsync(before.Key, before.Revision, put, stop, sameDefinition));
     }
 
     /// <summary>Removes the layout of a table that was dropped.</summary>
@@ -113,7 +113,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
             }
 
             var put = new Operation.Put(SystemTables.Placement, _settingsKey, after, SystemTables.ContentType);
-            var proposal = await ProposeAsync(_settingsKey, before.Revision, put, stop).ConfigureAwait(false);
+            var proposal = await ProposeAsync(_settingsKey, before.Revision, put, stop);
 
             // The entry was committed, but its condition on the row's revision failed.
             var wasChangedMeanwhile = proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } };
@@ -155,13 +155,12 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
         // The entry gets the format that introduced placed tables, so that no node which lacks them can apply it.
         var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction);
-        return await log.ProposeAsync(entry, stop).ConfigureAwait(false);
+        return await log.ProposeAsync(entry, stop);
     }
 }
 
 /// <summary>A table's layout as it is stored in <c>$placement</c>.</summary>
 /// <param name="Key">The table's name.</param>
-/// <param name="Revision">The row's revision.</param>
 /// <param name="Table">The table's id, which is the revision that created it; 0 if the table was dropped.</param>
 /// <param name="Value">The encoded <see cref="TableLayout"/>.</param>
 internal sealed record LayoutRow(byte[] Key, long Revision, long Table, byte[] Value);

@@ -46,7 +46,6 @@ internal sealed class Planner
     private readonly int _zonesAtMax;
 
     /// <summary>Creates a planner for one plan.</summary>
-    /// <param name="members">The members.</param>
     /// <param name="n">How many replicas a row should have.</param>
     /// <param name="table">The table's name. Tables prefer different members, so that small ones spread too.</param>
     public Planner(IEnumerable<Candidate> members, int n, string table)

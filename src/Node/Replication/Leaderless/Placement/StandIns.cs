@@ -27,11 +27,9 @@ internal sealed class StandIns(LeaderlessServices services)
 
     /// <summary>Reads a row from stand-ins and from this node's replica.</summary>
     /// <param name="storageKey">The row's storage key.</param>
-    /// <param name="replicaSet">Its replica set.</param>
     /// <param name="canContinue">
     /// Whether the request can continue without a record, and so does not wait for slow nodes.
     /// </param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>
     /// The records of those that have one. A stand-in without the row is no evidence that the row is absent.
     /// </returns>
@@ -73,7 +71,6 @@ internal sealed class StandIns(LeaderlessServices services)
 
     /// <summary>Writes a row to stand-ins. This node's disk is the last resort.</summary>
     /// <param name="write">The row.</param>
-    /// <param name="replicaSet">Its replica set.</param>
     /// <param name="targetCount">How many stand-ins get it: one for each unreachable owner.</param>
     /// <param name="requiredCount">
     /// How many the request waits for: as many as its quorum lacks. For example, with w=2 and two of three owners down,
@@ -107,7 +104,7 @@ internal sealed class StandIns(LeaderlessServices services)
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var ended = pending.FindAll(task => task.IsCompleted);
-            var stored = (await Task.WhenAll(ended).ConfigureAwait(false)).Count(isStored => isStored);
+            var stored = (await Task.WhenAll(ended)).Count(isStored => isStored);
             pending.RemoveAll(ended.Contains);
             acknowledged += stored;
 
@@ -147,8 +144,7 @@ internal sealed class StandIns(LeaderlessServices services)
     {
         if (node != services.Options.Node)
         {
-            return await services.Peers.RequestAsync(node, write, PeerChannel.CopyWrites).ConfigureAwait(false)
-                is { IsAccepted: true };
+            return await services.Peers.RequestAsync(node, write, PeerChannel.CopyWrites) is { IsAccepted: true };
         }
 
         // Queue the merge into the local replica, whose writer then calls back. It counts only if the writer has
@@ -158,6 +154,6 @@ internal sealed class StandIns(LeaderlessServices services)
         services
             .Local.Open()
             .Write(merge.Write, isWritten => stored.SetResult(isWritten && merge.Response.IsAccepted), write.Length);
-        return await stored.Task.ConfigureAwait(false);
+        return await stored.Task;
     }
 }

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal static class ConcurrentVersions
 {
     /// <summary>Adds the version of a write to a row, or rejects the write if the row would exceed a limit.</summary>
-    /// <param name="write">The client's write.</param>
     /// <param name="row">The row before it. <c>Seen</c> is its version vector, which covers all its versions.</param>
     /// <param name="version">The new version, which this node has stamped.</param>
     public static StampedWrite Add(in VersionedWrite write, RowVersions row, RowVersion version)

@@ -22,11 +22,9 @@ internal sealed partial class LeaderlessRows
     /// origin (writer id), so this node must be sure to find them. Suppose that it wrote v1 only to other replicas, and
     /// then built v2 without finding v1. Then v2 would replace v1, although no client has read it.
     /// </remarks>
-    /// <param name="replica">This node's replica.</param>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="records">What the read phase's quorum returned.</param>
     /// <param name="readRow">The decoded row: the merge of those records, and of any that were read later.</param>
-    /// <param name="write">The client's write.</param>
     /// <param name="options">Its quorum options.</param>
     /// <returns>The new version and record, or the reason why the write is rejected.</returns>
     private async ValueTask<StampedWrite> AddVersionAsync(
@@ -47,7 +45,7 @@ internal sealed partial class LeaderlessRows
         // than the quorum. Then readRow has more than that record, and must be encoded again.
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
-        await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
+        await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]);
         return stamped;
 
         // Runs on the replica's writer thread, maybe much later. Returns the record to store; returning the stored one

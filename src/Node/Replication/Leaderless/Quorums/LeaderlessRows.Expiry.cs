@@ -14,12 +14,9 @@ internal sealed partial class LeaderlessRows
     /// Changes when a row expires, without writing a value. Like any write, it reads the row from a quorum, and then
     /// writes the changed record to a quorum.
     /// </summary>
-    /// <param name="table">Its table.</param>
-    /// <param name="key">Its key.</param>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
     /// <param name="options">The quorum options.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table,
         byte[] key,
@@ -32,7 +29,7 @@ internal sealed partial class LeaderlessRows
         // 1. Check the request.
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
-        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation);
         if (services.CheckRequest(table, options) is { } invalid)
         {
             return CountInMetrics(invalid);
@@ -46,9 +43,7 @@ internal sealed partial class LeaderlessRows
         options = options.WithDefaultsOf(table);
 
         // If this is a retry, make the replicas reject its earlier attempts, and learn what those have read.
-        retry = await _retries
-            .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
-            .ConfigureAwait(false);
+        retry = await _retries.AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation);
 
         // 2. Read the row from a quorum, with memory for records as long as the local one.
         using var reservation = new RecordReservation(
@@ -56,8 +51,7 @@ internal sealed partial class LeaderlessRows
             table.Definition.Conflicts,
             replica.LengthOf(storageKey)
         );
-        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
-            .ConfigureAwait(false);
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation);
         if (records is null)
         {
             // The wait for memory for the row's records has timed out.
@@ -81,7 +75,7 @@ internal sealed partial class LeaderlessRows
             // The row is damaged, deleted or expired. End like a read, by repairing the replicas. Otherwise a delete
             // that only one replica has could be reported now, and a later read of the others could still find the row.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
+            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation);
             return CountInMetrics(repairError ?? missing);
         }
 
@@ -93,8 +87,7 @@ internal sealed partial class LeaderlessRows
 
         // 4. Write the same versions, with their new expiry, to a quorum.
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
-        var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
-            .ConfigureAwait(false);
+        var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation);
         return CountInMetrics(OutcomeOfExpiryChange(record, now, written));
     }
 

@@ -24,11 +24,9 @@ internal sealed partial class LeaderlessRows
     )
     {
         // The reservation remembers the longest record that did not fit, so the next AcquireAsync waits for more.
-        while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
+        while (await reservation.AcquireAsync(cancellation))
         {
-            var records = await quorums
-                .ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation)
-                .ConfigureAwait(false);
+            var records = await quorums.ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation);
 
             // Each replica's record must have fitted, and so must their merge, which can be longer than any of them.
             var hasEachRecordFitted = !reservation.IsTooSmall;
@@ -67,16 +65,14 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        var all = await quorums
-            .ReadAsync(
-                replica,
-                storageKey,
-                new RowOptions(R: RowOptions.All, Sloppy: true),
-                isWrite: false,
-                reservation,
-                cancellation
-            )
-            .ConfigureAwait(false);
+        var all = await quorums.ReadAsync(
+            replica,
+            storageKey,
+            new RowOptions(R: RowOptions.All, Sloppy: true),
+            isWrite: false,
+            reservation,
+            cancellation
+        );
         return ReplicaRecord.TryRead(ReplicaRecord.Merge(records.MergedRecord, all.MergedRecord));
     }
 
@@ -98,11 +94,11 @@ internal sealed partial class LeaderlessRows
         // The write names the generation of its read phase, so that replicas can reject a record which is older than
         // the tombstones that they have removed since.
         var request = ReplicaRequest.Write(storageKey, record, readPhase.Generation);
-        var result = await WriteNewRecordAsync(replica, request, options, cancellation).ConfigureAwait(false);
+        var result = await WriteNewRecordAsync(replica, request, options, cancellation);
         var quorum = result.Quorum;
         if (MayBeOnlyOnDepartingVoter(result))
         {
-            var acknowledged = await WriteToSecondReplicaAsync(replica, request, cancellation).ConfigureAwait(false);
+            var acknowledged = await WriteToSecondReplicaAsync(replica, request, cancellation);
             result = new QuorumWriteResult(quorum, acknowledged, IsReached: acknowledged >= quorum.Needed);
         }
 
@@ -149,7 +145,7 @@ internal sealed partial class LeaderlessRows
     )
     {
         var twoIfReachable = new RowOptions(W: 2, Sloppy: true);
-        var result = await WriteNewRecordAsync(replica, request, twoIfReachable, cancellation).ConfigureAwait(false);
+        var result = await WriteNewRecordAsync(replica, request, twoIfReachable, cancellation);
         if (result.Acknowledged < 2)
         {
             // Make the delivery start over, so that it includes this row. Until it ends, the node keeps its vote.
@@ -216,19 +212,15 @@ internal sealed partial class LeaderlessRows
         {
             // A cancelled token ends only the wait, so the repair continues in the background.
             var noWait = new CancellationToken(canceled: true);
-            await quorums.WriteAsync(replica, write, options, read: records, noWait).ConfigureAwait(false);
+            await quorums.WriteAsync(replica, write, options, read: records, noWait);
             return null;
         }
 
-        var result = await quorums
-            .WriteAsync(replica, write, options, read: records, cancellation)
-            .ConfigureAwait(false);
+        var result = await quorums.WriteAsync(replica, write, options, read: records, cancellation);
         if (!result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
             // Replicas with a low disk may have rejected it. They accept a repair that is flagged as awaited by a read.
-            result = await quorums
-                .WriteAsync(replica, write.AwaitedByRead(), options, read: records, cancellation)
-                .ConfigureAwait(false);
+            result = await quorums.WriteAsync(replica, write.AwaitedByRead(), options, read: records, cancellation);
         }
 
         return result.MayAcknowledge ? null : TooFew(result.Acknowledged, result.Quorum);

@@ -24,7 +24,7 @@ internal sealed partial class LeaderlessRows
         // 1. Check the request. If it has queued on this node, it arrived before this call.
         var arrivedAt = requested.ArrivedAt ?? services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
-        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation);
         var write = PrepareWrite(table.Definition, requested, storageKey);
         if (CheckBeforeRead(table, write, options) is { } invalid)
         {
@@ -35,9 +35,14 @@ internal sealed partial class LeaderlessRows
         if (requested.Retry is { Kind: RetryKind.Repeat } retry)
         {
             // Make the replicas reject the earlier attempts of this write, and learn what those have done.
-            var announced = await _retries
-                .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
-                .ConfigureAwait(false);
+            var announced = await _retries.AnnounceIfRetryAsync(
+                table.Name,
+                storageKey,
+                retry,
+                options,
+                arrivedAt,
+                cancellation
+            );
             write = write with { Request = requested with { Retry = announced } };
         }
 
@@ -47,8 +52,7 @@ internal sealed partial class LeaderlessRows
             StartedAt = services.Clock.Now,
         };
         using var reservation = ReservationForWrite(table, replica, storageKey, requested);
-        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
-            .ConfigureAwait(false);
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation);
         if (records is null)
         {
             // No memory for the records became free in time.
@@ -62,8 +66,7 @@ internal sealed partial class LeaderlessRows
         if (IsBehindContext(row, write.MergedRowContext) && records.HasQuorumOrSloppyResponse)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
-            var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
-                .ConfigureAwait(false);
+            var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation);
             row = fromAll ?? row;
         }
 
@@ -80,7 +83,7 @@ internal sealed partial class LeaderlessRows
         if (OutcomeIfNothingToStore(write, row, options, isDamaged, deletesAbsentRow) is { } outcome)
         {
             // End like a read: repair the replicas, so that no later read finds an older state than this one.
-            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
+            var repairError = await ReadRepairAsync(replica, storageKey, records, cancellation);
             return CountInMetrics(repairError ?? outcome);
         }
 
@@ -89,15 +92,14 @@ internal sealed partial class LeaderlessRows
         var stamped =
             table.Definition.Conflicts == ConflictRule.Newest
                 ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
-                : await AddVersionAsync(replica, storageKey, records, row, write, options).ConfigureAwait(false);
+                : await AddVersionAsync(replica, storageKey, records, row, write, options);
         if (stamped.Rejection is not null)
         {
             return CountInMetrics(stamped.Rejection);
         }
 
         // 5. Write it to a quorum. If the client has retried since step 3, it is too late for more than a warning.
-        var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation)
-            .ConfigureAwait(false);
+        var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation);
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
         return CountInMetrics(OutcomeOfWrite(requested, storageKey, stamped, written, deletesAbsentRow));
     }

@@ -38,7 +38,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     )
     {
         var storageKey = Partitions.StorageKeyOf(table, key);
-        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation);
         var members = services.Gossip.Membership;
         if (services.CheckRequest(table, options) is { } invalid)
         {
@@ -51,8 +51,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             table.Definition.Conflicts,
             replica.LengthOf(storageKey)
         );
-        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation)
-            .ConfigureAwait(false);
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation);
         if (records is null)
         {
             // The wait for memory to hold the records has timed out.
@@ -63,7 +62,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
         return CountInMetrics(
             services.RejectIfDropped(table)
                 ?? TooFewToRead(records)
-                ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
+                ?? await ReadRepairAsync(replica, storageKey, records, cancellation)
                 ?? OutcomeOfRead(table, storageKey, records.MergedRecord)
         );
     }

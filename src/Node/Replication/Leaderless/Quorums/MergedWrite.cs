@@ -19,7 +19,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <c>MayUseBranches</c> allows the newer format once all members can read it.
 /// </para>
 /// </remarks>
-/// <param name="write">The write.</param>
 /// <param name="stored">The row, merged from this node's replica and those that responded.</param>
 /// <param name="stamp">The write's stamp: its time and its writer's id.</param>
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, Stamp stamp)

@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class Quorums
 {
     /// <summary>Sends a record to all replicas, and waits until enough have stored it.</summary>
-    /// <param name="replica">This node's replica.</param>
     /// <param name="write">The record to merge.</param>
     /// <param name="options">How many must have it on their disks.</param>
     /// <param name="read">
@@ -53,7 +52,7 @@ internal sealed partial class Quorums
             var round = StartWriteRound(replica, write, quorum, read);
             using (round.CompleteOnCancellation(cancellation))
             {
-                await round.Task.ConfigureAwait(false);
+                await round.Task;
             }
 
             // Current is the mask of the present owners, without the new ones of a pending move.
@@ -77,9 +76,13 @@ internal sealed partial class Quorums
                 && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StandInCountsStrictly)
             )
             {
-                acknowledged += await _standIns
-                    .WriteAsync(write, quorum.ReplicaSet, 0, quorum.Needed - acknowledged, cancellation)
-                    .ConfigureAwait(false);
+                acknowledged += await _standIns.WriteAsync(
+                    write,
+                    quorum.ReplicaSet,
+                    0,
+                    quorum.Needed - acknowledged,
+                    cancellation
+                );
                 return new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
             }
 #endif
@@ -94,9 +97,13 @@ internal sealed partial class Quorums
             // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks. With
             // w=2 and two of three owners down, two stand-ins get the record, and the request waits for one.
             var missing = quorum.Needed - acknowledged;
-            var standIns = await _standIns
-                .WriteAsync(write, quorum.ReplicaSet, unreachableOwners, requiredCount: missing, cancellation)
-                .ConfigureAwait(false);
+            var standIns = await _standIns.WriteAsync(
+                write,
+                quorum.ReplicaSet,
+                unreachableOwners,
+                requiredCount: missing,
+                cancellation
+            );
             services.Metrics.StandInWrites.Add(standIns);
             return result with { StandIns = standIns };
         }

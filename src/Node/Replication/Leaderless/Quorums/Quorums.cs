@@ -8,14 +8,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// owners, the members that store it, changed while it ran. A sloppy request to a placed table turns to
 /// <see cref="StandIns"/> when owners are unreachable.
 /// </summary>
-/// <param name="services">The shared services.</param>
 /// <param name="handOff">Remembers the writes that a replica has missed, and sends them later.</param>
 internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff handOff)
 {
     private readonly StandIns _standIns = new(services);
 
     /// <summary>Reads a row from a quorum.</summary>
-    /// <param name="replica">This node's replica.</param>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="options">How many replicas must respond.</param>
     /// <param name="isWrite">Whether this is the read phase of a write.</param>
@@ -23,7 +21,6 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     /// The memory for the records. If a record does not fit, the read ends early with <c>IsTooSmall</c> set, and the
     /// caller must reserve more and read again.
     /// </param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The records of those that responded: fewer than needed if the others are unreachable.</returns>
     public async ValueTask<QuorumRecords> ReadAsync(
         LocalReplica replica,
@@ -65,7 +62,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
                 round.Start(countsLocalReplica);
                 using (round.CompleteOnCancellation(cancellation))
                 {
-                    await round.Task.ConfigureAwait(false);
+                    await round.Task;
                 }
 
                 records = round.TakeRecords();
@@ -85,8 +82,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
                 return collected;
             }
 
-            return await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation)
-                .ConfigureAwait(false);
+            return await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation);
         }
     }
 
@@ -152,9 +148,12 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     {
         // The stand-ins are always read, but slow ones are waited for only by a read that has no response yet.
         var canDoWithoutStandIns = isWrite || collected.HasQuorumOrSloppyResponse;
-        var found = await _standIns
-            .FindAsync(storageKey, collected.Quorum.ReplicaSet, canDoWithoutStandIns, cancellation)
-            .ConfigureAwait(false);
+        var found = await _standIns.FindAsync(
+            storageKey,
+            collected.Quorum.ReplicaSet,
+            canDoWithoutStandIns,
+            cancellation
+        );
         found.ForEach(collected.AddStandInRecord);
 
         // The stand-ins' records now count as responses too.
@@ -164,8 +163,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         }
 
         // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
-        var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation)
-            .ConfigureAwait(false);
+        var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation);
         return fromOwner.HasQuorumOrSloppyResponse ? fromOwner : collected;
     }
 }

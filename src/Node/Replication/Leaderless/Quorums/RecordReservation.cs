@@ -88,7 +88,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
             memory =
                 required <= SmallRecordBytes
                     ? null
-                    : await pool.ReserveAsync(CostOf(required), owner: null, cancellation).ConfigureAwait(false);
+                    : await pool.ReserveAsync(CostOf(required), owner: null, cancellation);
         }
         catch (OperationCanceledException)
         {

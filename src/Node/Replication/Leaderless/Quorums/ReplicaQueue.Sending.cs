@@ -45,13 +45,12 @@ internal sealed partial class ReplicaQueue
         // The first attempt has a short timeout, so that a stale connection is noticed soon. If the node is down, its
         // last attempt has already failed, so there is only one attempt, with the long timeout.
         var wasDown = IsDown;
-        var responses = await TrySendAsync(batch, wasDown ? LongTimeoutSeconds : ShortTimeoutSeconds)
-            .ConfigureAwait(false);
+        var responses = await TrySendAsync(batch, wasDown ? LongTimeoutSeconds : ShortTimeoutSeconds);
         if (responses is null && !wasDown)
         {
             // The connection may have been stale, or this machine was paused. Every request is safe to retry.
             ReportDelay();
-            responses = await TrySendAsync(batch, LongTimeoutSeconds).ConfigureAwait(false);
+            responses = await TrySendAsync(batch, LongTimeoutSeconds);
         }
 
         // The next frame goes out before this one's waiters are notified, so that the connection does not idle.
@@ -112,17 +111,16 @@ internal sealed partial class ReplicaQueue
                 var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
                 var timeout = TimeoutOf(timeoutSeconds, frame.Length);
                 (var prefix, responses) = await link.CallReplicaAsync(
-                        _channel,
-                        frame,
-                        body => ReplicaFrames.DecodeResponses(body, requests.Count),
-                        timeout,
-                        CancellationToken.None
-                    )
-                    .ConfigureAwait(false);
+                    _channel,
+                    frame,
+                    body => ReplicaFrames.DecodeResponses(body, requests.Count),
+                    timeout,
+                    CancellationToken.None
+                );
 
                 // Before any response is used, FolderGuard checks by the prefix that this node's folder was not rolled
                 // back. It throws InvalidDataException if the two replicas are from different sides of a recovery.
-                var sender = await _guard.ReceiveAsync(prefix).ConfigureAwait(false);
+                var sender = await _guard.ReceiveAsync(prefix);
                 _guard.RememberMark(sender);
 
                 // Learn of newer owners from the responses to the layout requests, which follow those of the batch.

@@ -118,7 +118,6 @@ internal sealed partial class ReplicaQueue
     public TimeSpan RoundTrip => _nodes.LinkTo(_node)?.PacingOf(_channel) ?? TimeSpan.Zero;
 
     /// <summary>Queues a request.</summary>
-    /// <param name="request">The request.</param>
     /// <param name="waiter">Receives the response.</param>
     /// <param name="replicaIndex">The index by which the waiter knows this replica.</param>
     /// <param name="isUrgent">

@@ -35,12 +35,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private bool CanAllMembersOrderAttempts => services.Layouts.Rows.StateVersion >= EntryFormats.OfAnnouncedRetries;
 
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
-    /// <param name="table">The table's name.</param>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="retry">What the client reports about earlier attempts.</param>
     /// <param name="options">The write's options, with the table's defaults applied.</param>
     /// <param name="arrivedAt">The timestamp at which the retry reached this node.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The client's information, with what a majority of the replicas adds to it.</returns>
     public async ValueTask<RetryInfo?> AnnounceIfRetryAsync(
         string table,
@@ -57,8 +55,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
             return retry;
         }
 
-        var announced = await AnnounceAsync(table, storageKey, retry, options, arrivedAt, cancellation)
-            .ConfigureAwait(false);
+        var announced = await AnnounceAsync(table, storageKey, retry, options, arrivedAt, cancellation);
         if (DependsOnAge(announced) && TryStartWarning(ref _warnedOfAgeAt))
         {
             LossWarnings.JudgedByAge(services.Logger, table);
@@ -116,7 +113,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         round.Start(localCounts: true);
         using (round.CompleteOnCancellation(cancellation))
         {
-            await round.Task.ConfigureAwait(false);
+            await round.Task;
         }
 
         var responses = round.TakeRecords();
@@ -194,7 +191,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
     private async Task NotifyAsync(string table, string node, ReplicaRequest request, bool warnsIfMissed)
     {
-        var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
+        var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads);
         if (warnsIfMissed && response is not { IsAccepted: true })
         {
             WarnOfLateAttempt(table, $"{node} can't be notified of the retry, and the write needs no majority");

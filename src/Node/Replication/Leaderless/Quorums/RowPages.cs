@@ -35,11 +35,9 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
-    /// <param name="table">The table.</param>
     /// <param name="keys">The remaining key range.</param>
     /// <param name="descending">Whether to start at the end.</param>
     /// <param name="options">How many replicas must respond.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The page, or the error.</returns>
     public async ValueTask<(RowPage? Page, RowOutcome? Refusal)> ReadAsync(
         Table table,
@@ -50,16 +48,15 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     )
     {
         var range = ToStorageRange(table, keys, descending);
-        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation);
         // Reserve for the length of the local page. For a placed table there is none to go by, so assume a full page.
         var length = Partitions.IsPlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
 
         // If a replica's page is larger than the reservation, wait for more memory and read again.
-        while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
+        while (await reservation.AcquireAsync(cancellation))
         {
-            var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation)
-                .ConfigureAwait(false);
+            var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation);
             if (!reservation.IsTooSmall)
             {
                 return (pages is null ? null : ToRowPage(keys, range, Merge(pages)), rejection);
@@ -113,7 +110,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         CancellationToken cancellation
     )
     {
-        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation);
         if (services.CheckRequest(table, options) is { } invalid)
         {
             return (null, invalid);
@@ -122,7 +119,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         if (Partitions.IsPlaced(table))
         {
             var page = new PlacedPage(services, server, table, range, options.WithDefaultsOf(table));
-            await page.ReadAsync(reservation, cancellation).ConfigureAwait(false);
+            await page.ReadAsync(reservation, cancellation);
             var rejection = services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table));
             return rejection is not null ? (null, rejection) : (page.Pages, null);
         }
@@ -138,8 +135,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 
             // If the local replica does not count, the others compare with an empty page, and so send all their rows.
             var localPage = localCounts ? ReplicaPage.Read(replica, range) : new ReplicaPage(range, []);
-            var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation)
-                .ConfigureAwait(false);
+            var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation);
 
             // The responses may have reported a drop of the table, or a change of the voters.
             if (services.RejectIfDropped(table) is { } dropped)
@@ -214,7 +210,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             foreach (var ended in pending.FindAll(fetch => fetch.Page.IsCompleted))
             {
                 pending.Remove(ended);
-                if (await ended.Page.ConfigureAwait(false) is not { } page)
+                if (await ended.Page is not { } page)
                 {
                     // That replica has failed, or does not count for this quorum.
                     continue;
@@ -240,9 +236,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     /// </summary>
     private async Task<ReplicaPage?> FetchAsync(Quorum quorum, string node, ReplicaPage localPage)
     {
-        var reply = await services
-            .Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads)
-            .ConfigureAwait(false);
+        var reply = await services.Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads);
         if (reply is not { IsAccepted: true } response || !quorum.Trusts(response.Completeness))
         {
             return null;
@@ -251,14 +245,12 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         // The response has only keys and hashes, and may cover less than the local page. Fetch the records that differ
         // from the local ones. Rows that the other replica lacks need nothing, because the local page has them.
         var (covered, differing, _) = localPage.Diff(response);
-        var records = await services
-            .Peers.RequestAllAsync(
-                node,
-                differing.Select(storageKey => ReplicaRequest.Read(storageKey, known: default)),
-                CancellationToken.None,
-                PeerChannel.CopyReads
-            )
-            .ConfigureAwait(false);
+        var records = await services.Peers.RequestAllAsync(
+            node,
+            differing.Select(storageKey => ReplicaRequest.Read(storageKey, known: default)),
+            CancellationToken.None,
+            PeerChannel.CopyReads
+        );
         if (records is null)
         {
             return null;

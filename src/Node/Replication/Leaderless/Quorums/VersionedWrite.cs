@@ -144,7 +144,6 @@ internal readonly record struct VersionedWrite(
 
     /// <summary>Builds the new version's head, which is its metadata: creation time, write count and expiry.</summary>
     /// <param name="before">The row's current version; null for none.</param>
-    /// <param name="stamp">The write's stamp.</param>
     public ReplicaValue BuildHead(RowVersion? before, in Stamp stamp)
     {
         // Without a TTL in the request, the table's default applies. The stored TTL counts from the stamp's time.

@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="write">The request that the replicas get.</param>
-/// <param name="services">The shared services.</param>
 /// <param name="handOff">Stores and delivers the hints.</param>
 /// <param name="isNewWrite">False for a read repair, which is neither timed nor tracked as an isolated write.</param>
 internal sealed class WriteRound(

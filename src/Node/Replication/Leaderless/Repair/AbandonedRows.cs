@@ -82,11 +82,11 @@ internal sealed class AbandonedRows(
                     continue;
                 }
 
-                await SetAsideAsync(table, stop).ConfigureAwait(false);
+                await SetAsideAsync(table, stop);
                 onEmptied(loss.Table);
             }
 
-            await RecordHandledAsync(loss).ConfigureAwait(false);
+            await RecordHandledAsync(loss);
         }
     }
 
@@ -95,10 +95,7 @@ internal sealed class AbandonedRows(
     {
         // The ids that gossip no longer lists are dropped, to keep the list short.
         long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(listed => listed.Id)), loss.Id];
-        await local
-            .Open()
-            .StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
-            .ConfigureAwait(false);
+        await local.Open().StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray());
         _handledLossIds = handled;
     }
 
@@ -135,14 +132,14 @@ internal sealed class AbandonedRows(
     /// <summary>Saves the rows of a table's lost partitions to a file, and removes them from the replica.</summary>
     private async Task SetAsideAsync(Table table, CancellationToken stop)
     {
-        var replica = await local.OpenAsync(table.Created).ConfigureAwait(false);
+        var replica = await local.OpenAsync(table.Created);
         // The gossip state has the loss. Store it, so that the table is still blocked after a crash.
-        await gossip.PersistAsync().ConfigureAwait(false);
+        await gossip.PersistAsync();
 
-        await StoreOutOfServiceAsync(replica, table).ConfigureAwait(false);
+        await StoreOutOfServiceAsync(replica, table);
 
         // Writes that are still queued belong in the file too.
-        await replica.DrainAsync().ConfigureAwait(false);
+        await replica.DrainAsync();
 
         var lost = Partitions
             .Of(table)
@@ -157,7 +154,7 @@ internal sealed class AbandonedRows(
         );
         foreach (var partition in lost)
         {
-            await RemoveRowsAsync(replica, partition, stop).ConfigureAwait(false);
+            await RemoveRowsAsync(replica, partition, stop);
         }
     }
 
@@ -169,13 +166,11 @@ internal sealed class AbandonedRows(
     {
         if (Partitions.IsPlaced(table))
         {
-            await layouts.PersistAsync(table.Created).ConfigureAwait(false);
+            await layouts.PersistAsync(table.Created);
         }
         else
         {
-            await replica
-                .ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
-                .ConfigureAwait(false);
+            await replica.ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete));
         }
     }
 
@@ -184,14 +179,14 @@ internal sealed class AbandonedRows(
         // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
         // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
         // tombstone sweeps until when this node had rows of the partition.
-        await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
+        await replica.RecordRemovalAsync(partition, gossip.State.Generation);
         foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
         {
             stop.ThrowIfCancellationRequested();
             // An empty record removes the row.
-            await replica
-                .ApplyAsync([.. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default))])
-                .ConfigureAwait(false);
+            await replica.ApplyAsync([
+                .. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default)),
+            ]);
         }
     }
 }

@@ -58,13 +58,11 @@ internal sealed partial class AntiEntropy
         if (replica.Tables.States.TryGetValue(table, out var before) && ComputeCompleteness(table, before) != before)
         {
             // Compute it again on the replica's writer, because the stored value may change until then.
-            await replica
-                .ChangeTablesAsync(tables =>
-                    tables.States.TryGetValue(table, out var now)
-                        ? tables.With(table, ComputeCompleteness(table, now))
-                        : tables
-                )
-                .ConfigureAwait(false);
+            await replica.ChangeTablesAsync(tables =>
+                tables.States.TryGetValue(table, out var now)
+                    ? tables.With(table, ComputeCompleteness(table, now))
+                    : tables
+            );
             if (before == Completeness.Incomplete)
             {
                 Log.Filled(logger, table);

@@ -30,7 +30,6 @@ internal sealed partial class AntiEntropy
         TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
 
     /// <summary>Runs the due comparisons with a node, until one fails. One call for a node may run at a time.</summary>
-    /// <param name="node">The node.</param>
     /// <param name="includeVoterTables">
     /// Whether the tables that all voters store are compared too. A learner has only placed tables to compare, unless
     /// it is about to get a vote.
@@ -43,7 +42,7 @@ internal sealed partial class AntiEntropy
         var voterTables = includeVoterTables ? services.Tables.FullyReplicated : [];
         foreach (var table in voterTables.Concat(services.Tables.Placed))
         {
-            if (await CompareTableAsync(node, table, stop).ConfigureAwait(false) is not { } untilNext)
+            if (await CompareTableAsync(node, table, stop) is not { } untilNext)
             {
                 return;
             }
@@ -93,7 +92,7 @@ internal sealed partial class AntiEntropy
             comparisons.Finished.TryRemove(partition, out _);
         }
 
-        if (!await ComparePartitionsAsync(node, table, stop).ConfigureAwait(false))
+        if (!await ComparePartitionsAsync(node, table, stop))
         {
             return null;
         }
@@ -117,10 +116,7 @@ internal sealed partial class AntiEntropy
         var due = new List<long>();
         foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
         {
-            if (
-                TimeUntilDue(node, partition) <= TimeSpan.Zero
-                || await WasOtherFilledSinceAsync(node, partition, stop).ConfigureAwait(false)
-            )
+            if (TimeUntilDue(node, partition) <= TimeSpan.Zero || await WasOtherFilledSinceAsync(node, partition, stop))
             {
                 due.Add(partition);
             }
@@ -130,7 +126,7 @@ internal sealed partial class AntiEntropy
         // about the same size, so once one does not fit, the remaining ones follow one by one.
         while (due.Count > 1)
         {
-            var count = await CompareSmallAsync(node, due, stop).ConfigureAwait(false);
+            var count = await CompareSmallAsync(node, due, stop);
             if (count == 0)
             {
                 break;
@@ -142,7 +138,7 @@ internal sealed partial class AntiEntropy
         // IsShared is checked again, because a partition may get other owners while it waits for its turn.
         foreach (var partition in due.Where(partition => IsShared(node, partition)))
         {
-            var result = await CompareAsync(node, partition, services.CompareRateLimit, stop).ConfigureAwait(false);
+            var result = await CompareAsync(node, partition, services.CompareRateLimit, stop);
             if (!result.IsFinished)
             {
                 return false;
@@ -193,9 +189,11 @@ internal sealed partial class AntiEntropy
         }
 
         // Every response reports the completeness, in the order Incomplete < Newcomer < Complete, so a ping tells.
-        var responses = await services
-            .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
-            .ConfigureAwait(false);
+        var responses = await services.Peers.RequestAllAsync(
+            node,
+            [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)],
+            stop
+        );
         return responses is [var response] && response.Completeness > last.Result.Completeness;
     }
 

@@ -51,7 +51,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>Compares a partition with a node now and at full speed, and records it if it finishes.</summary>
     public async Task<ComparisonResult> CompareNowAsync(string node, long partition, CancellationToken stop)
     {
-        var result = await CompareAsync(node, partition, rateLimit: null, stop).ConfigureAwait(false);
+        var result = await CompareAsync(node, partition, rateLimit: null, stop);
 
         // The result may make the next comparison due sooner than the schedule has planned.
         Interlocked.Increment(ref _unscheduledChanges);
@@ -99,14 +99,14 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             // The comparison of a placed partition stops if its owners change: one of the two may no longer own it.
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
         };
-        var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
+        var result = await comparison.RunAsync(partition, stop);
         if (result.IsFinished)
         {
             RecordFinished(start, [(partition, setVersion)], result);
 
             // A replica that may have lacked writes counts for reads again once it was compared with enough others.
             // This does nothing for a placed partition, which a move refills instead.
-            await UpdateCompletenessAsync(partition).ConfigureAwait(false);
+            await UpdateCompletenessAsync(partition);
         }
 
         return result;
@@ -120,9 +120,10 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     {
         var start = BeginComparison(node, StorageKeys.TableOf(partitions[0]));
         var versions = partitions.ConvertAll(partition => (partition, services.ReplicasOf(partition).Version));
-        var (count, result) = await new ReplicaComparison(services, node, services.CompareRateLimit)
-            .RunSmallAsync(versions, stop)
-            .ConfigureAwait(false);
+        var (count, result) = await new ReplicaComparison(services, node, services.CompareRateLimit).RunSmallAsync(
+            versions,
+            stop
+        );
         if (count > 0)
         {
             RecordFinished(start, versions.Take(count), result);

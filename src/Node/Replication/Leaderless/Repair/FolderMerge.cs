@@ -30,7 +30,7 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
 
         try
         {
-            var records = await MergeAsync(stop).ConfigureAwait(false);
+            var records = await MergeAsync(stop);
             var aside = services.Local.SetAside(_folder);
             LogMerged(logger, records, aside);
         }
@@ -61,9 +61,9 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
             var ranges = Partitions.Of(table).Select(StorageKeyRange.Of);
             foreach (var page in ranges.SelectMany(range => ReplicaPage.ReadAll(aside, range)))
             {
-                await ReplicateWithRetriesAsync(table, page, stop).ConfigureAwait(false);
+                await ReplicateWithRetriesAsync(table, page, stop);
                 records += page.Rows.Count;
-                await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+                await services.CompareRateLimit.PaceAsync(page.Bytes, stop);
             }
         }
 
@@ -75,19 +75,19 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
     {
         while (!services.Tables.IsDropped(table.Created))
         {
-            if (await ReplicateAsync(table, page, stop).ConfigureAwait(false))
+            if (await ReplicateAsync(table, page, stop))
             {
                 return;
             }
 
-            await Task.Delay(_retryDelay, services.Time, stop).ConfigureAwait(false);
+            await Task.Delay(_retryDelay, services.Time, stop);
         }
     }
 
     /// <summary>Writes a page's rows to the replicas, and returns whether a majority has each.</summary>
     private async Task<bool> ReplicateAsync(Table table, ReplicaPage page, CancellationToken stop)
     {
-        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+        var replica = await services.Local.OpenAsync(table.Created);
 
         // The records name the current generation, because replicas reject a write from an old one.
         var writes = page.Rows.Select(row =>
@@ -96,9 +96,8 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
 
         // The default options require a majority.
         var results = await Task.WhenAll(
-                writes.Select(write => quorums.WriteAsync(replica, write, options: default, read: null, stop).AsTask())
-            )
-            .ConfigureAwait(false);
+            writes.Select(write => quorums.WriteAsync(replica, write, options: default, read: null, stop).AsTask())
+        );
         return Array.TrueForAll(results, result => result.IsReached);
     }
 

@@ -119,10 +119,9 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             while (!TryFinish(node, hints))
             {
                 // While the node does not respond, a single row probes whether it is back.
-                await Task.Delay(isResponding ? TimeSpan.Zero : _probeInterval, services.Time, _stopping.Token)
-                    .ConfigureAwait(false);
+                await Task.Delay(isResponding ? TimeSpan.Zero : _probeInterval, services.Time, _stopping.Token);
                 var storageKeys = hints.Take(isResponding ? RowsPerBatch : 1);
-                var delivered = await DeliverAsync(node, storageKeys).ConfigureAwait(false);
+                var delivered = await DeliverAsync(node, storageKeys);
                 isResponding = delivered > 0;
                 // Put the undelivered hints back. New ones may have filled the queue meanwhile.
                 var haveAllFitted = hints.Return(storageKeys[delivered..]);
@@ -163,7 +162,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     {
         var replica = services.Local.Open();
         // The write that left a hint may still be queued for this node's disk.
-        await replica.DrainAsync().ConfigureAwait(false);
+        await replica.DrainAsync();
 
         // The counter of tombstone sweeps, from before the rows are read. By it, the receiver rejects a delayed row
         // whose tombstone it has removed meanwhile.
@@ -182,7 +181,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             }
         }
 
-        if (await services.Peers.RequestAllAsync(node, writes, _stopping.Token).ConfigureAwait(false) is null)
+        if (await services.Peers.RequestAllAsync(node, writes, _stopping.Token) is null)
         {
             // A response is missing or is a rejection, so all hints stay.
             return 0;

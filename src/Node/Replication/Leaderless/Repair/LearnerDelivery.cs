@@ -52,12 +52,11 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
                 // A learner only delivers its rows, and needs none of the voter's.
                 FetchesUnknownRows = false,
             };
-            var result = await comparison.RunAsync(table.Created, stop).ConfigureAwait(false);
+            var result = await comparison.RunAsync(table.Created, stop);
             if (result is not { IsFinished: true, IsOneWay: false })
             {
                 // A one-way result means that the voter rejected rows, as on a low disk. Pause before the next attempt.
-                await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop)
-                    .ConfigureAwait(false);
+                await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop);
                 return;
             }
 

@@ -38,14 +38,14 @@ internal sealed class LostTables(LeaderlessServices services, IStateMachine stor
         using var timeout = new CancellationTokenSource(_timeout, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
         // False means that this node has not applied all that is committed in time. IsDue then stays true.
-        if (!await services.Options.CatchUp!(limit.Token).ConfigureAwait(false))
+        if (!await services.Options.CatchUp!(limit.Token))
         {
             return;
         }
 
         foreach (var table in TablesAheadOfLog)
         {
-            await services.Local.DropLostAsync(table).ConfigureAwait(false);
+            await services.Local.DropLostAsync(table);
             // Clear the cached layouts, which depend on the folder's tables.
             services.Layouts.Reset();
         }

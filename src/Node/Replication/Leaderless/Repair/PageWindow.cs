@@ -51,7 +51,7 @@ internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
                 freed = (_freed ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
             }
 
-            await freed.WaitAsync(stop).ConfigureAwait(false);
+            await freed.WaitAsync(stop);
         }
     }
 

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class ReplicaAdmin
 {
     /// <summary>Finds rows with several versions in the responding replicas, in key order.</summary>
-    /// <param name="table">The table.</param>
     /// <param name="start">The first key; empty to start at the beginning.</param>
     /// <param name="maxRows">The maximum number of rows.</param>
     /// <param name="maxBytes">
@@ -40,12 +39,12 @@ internal sealed partial class ReplicaAdmin
 
         var bytes = 0L;
         var fromKey = start.ToArray();
-        while (await FindConflictKeysAsync(table, fromKey, stop).ConfigureAwait(false) is { Count: > 0 } keys)
+        while (await FindConflictKeysAsync(table, fromKey, stop) is { Count: > 0 } keys)
         {
             foreach (var key in keys)
             {
                 var fromAllReachable = new RowOptions(R: RowOptions.All, Sloppy: true);
-                var outcome = await rows.ReadAsync(table, key, fromAllReachable, stop).ConfigureAwait(false);
+                var outcome = await rows.ReadAsync(table, key, fromAllReachable, stop);
 
                 // Skip a row whose read fails or shows one version only. Expired and equal versions are no conflict.
                 if (outcome is RowOutcome.Found { Versions.Count: > 1 } conflict)
@@ -101,7 +100,7 @@ internal sealed partial class ReplicaAdmin
                 node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
             );
         var requests = nodes.Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads));
-        var responses = await Task.WhenAll(requests).ConfigureAwait(false);
+        var responses = await Task.WhenAll(requests);
 
         // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
         // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For

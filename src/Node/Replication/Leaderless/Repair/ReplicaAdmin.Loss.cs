@@ -23,8 +23,8 @@ internal sealed partial class ReplicaAdmin
         // The lost disks may return with rows that no replica knows. So for a while, a delete leaves a tombstone even
         // if it finds no row.
         services.Gossip.ExpectReturningRows();
-        var results = await CompareAsync(table, stop).ConfigureAwait(false);
-        await AbandonSilentDisksAsync(table, results, stop).ConfigureAwait(false);
+        var results = await CompareAsync(table, stop);
+        await AbandonSilentDisksAsync(table, results, stop);
         ReplicaRequest[] accept = [ReplicaRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
@@ -33,14 +33,14 @@ internal sealed partial class ReplicaAdmin
             var isDone = false;
             if (result is { IsFinished: true, IsOneWay: false })
             {
-                isDone = await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+                isDone = await server.RequestAsync(node, accept, stop) is not null;
             }
 
             results[at].Result = result with { IsFinished = isDone };
         }
 
         // This node has fetched the rows of all that responded, so its own replica is complete too.
-        await server.RequestAsync(services.Options.Node, accept, stop).ConfigureAwait(false);
+        await server.RequestAsync(services.Options.Node, accept, stop);
         return results;
     }
 
@@ -64,7 +64,7 @@ internal sealed partial class ReplicaAdmin
         ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
         foreach (var (node, _) in results.Where(other => !other.Result.IsFinished))
         {
-            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads) is null)
             {
                 // This abandons the node's disk: the record of the loss spreads to all members by gossip.
                 services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Environment, table.Created, node));

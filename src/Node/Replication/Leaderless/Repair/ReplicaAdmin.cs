@@ -49,7 +49,7 @@ internal sealed partial class ReplicaAdmin(
             var counting = Partitions.IsPlaced(table)
                 ? placed.CountAsync(node, table, stop)
                 : CountAsync(node, table.Created, stop);
-            return (node, await counting.ConfigureAwait(false));
+            return (node, await counting);
         }
     }
 
@@ -69,10 +69,10 @@ internal sealed partial class ReplicaAdmin(
     /// </summary>
     private static async Task<T> WithPermitAsync<T>(Channel<bool> permits, Func<Task<T>> act, CancellationToken stop)
     {
-        await permits.Writer.WriteAsync(true, stop).ConfigureAwait(false);
+        await permits.Writer.WriteAsync(true, stop);
         try
         {
-            return await act().ConfigureAwait(false);
+            return await act();
         }
         finally
         {
@@ -86,7 +86,7 @@ internal sealed partial class ReplicaAdmin(
     /// </summary>
     private async Task<(string Node, ComparisonResult Result)[]> CompareAllAsync(Table table, CancellationToken stop)
     {
-        var results = await CompareOnceAsync(table, stop).ConfigureAwait(false);
+        var results = await CompareOnceAsync(table, stop);
         var fetchedFromAll = results.Sum(one => one.Result.Fetched);
         foreach (var (at, (node, first)) in results.Index())
         {
@@ -95,7 +95,7 @@ internal sealed partial class ReplicaAdmin(
             var hasFetchedElsewhere = fetchedFromAll > first.Fetched;
             if (first.IsFinished && hasFetchedElsewhere)
             {
-                var second = await antiEntropy.CompareNowAsync(node, table.Created, stop).ConfigureAwait(false);
+                var second = await antiEntropy.CompareNowAsync(node, table.Created, stop);
                 results[at].Result = second with
                 {
                     Fetched = first.Fetched + second.Fetched,
@@ -119,12 +119,12 @@ internal sealed partial class ReplicaAdmin(
             // Probe first, with a read that names no row. The channel for reads has a shorter timeout than the one for
             // comparisons, so a silent node is detected sooner. It gets the default result, which is unfinished.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
-            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads) is null)
             {
                 return (node, default(ComparisonResult));
             }
 
-            var result = await antiEntropy.CompareNowAsync(node, table.Created, stop).ConfigureAwait(false);
+            var result = await antiEntropy.CompareNowAsync(node, table.Created, stop);
             return (node, result);
         }
     }
@@ -151,7 +151,7 @@ internal sealed partial class ReplicaAdmin(
 
             // The node counts one page from this key on, and returns the key at which the next one starts.
             ReplicaRequest[] request = [new(ReplicaRequestKind.Count, remaining.From, Argument: 0, Record: default)];
-            var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+            var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads);
             if (responses is not [var response])
             {
                 return null;

@@ -49,8 +49,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// </summary>
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
-        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
-        if (!await FinishPendingWritesAsync(partition, stop).ConfigureAwait(false) || MustStop(partition, SetVersion))
+        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition));
+        if (!await FinishPendingWritesAsync(partition, stop) || MustStop(partition, SetVersion))
         {
             return _total;
         }
@@ -64,17 +64,17 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             {
                 if (ranges.Count == 0 || (pages.TryPeek(out var oldest) && (oldest.IsCompleted || !_window.IsLinkLong)))
                 {
-                    if (await pages.Dequeue().ConfigureAwait(false) is not { } page)
+                    if (await pages.Dequeue() is not { } page)
                     {
                         return _total;
                     }
 
                     page.Remaining.ForEach(ranges.Enqueue);
-                    await PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+                    await PaceAsync(page.Bytes, stop);
                 }
                 else if (NarrowToWork(replica, ranges.Dequeue()) is { IsEmpty: false } range)
                 {
-                    var beganAt = await _window.BeginAsync(stop).ConfigureAwait(false);
+                    var beganAt = await _window.BeginAsync(stop);
                     pages.Enqueue(ComparePageAsync(replica, range, ranges, beganAt, stop));
                 }
             }
@@ -110,8 +110,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     )
     {
         var first = partitions[0].Partition;
-        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(first)).ConfigureAwait(false);
-        if (!await FinishPendingWritesAsync(first, stop).ConfigureAwait(false))
+        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(first));
+        if (!await FinishPendingWritesAsync(first, stop))
         {
             return (0, _total);
         }
@@ -125,7 +125,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
-        if (await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false) is not [var response])
+        if (await RequestAsync([page.ToCompareRequest()], stop) is not [var response])
         {
             return (0, _total);
         }
@@ -137,22 +137,20 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         var compared = partitions.Select(entry => entry.Partition).Where(id => id < firstUncovered).ToHashSet();
         differing.RemoveAll(storageKey => !IsCompared(storageKey));
         localOnly.RemoveAll(row => !IsCompared(row.StorageKey));
-        var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
+        var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
         if (exchanged is not { } fetchedBytes)
         {
             return (0, _total);
         }
 
         CountRows(covered with { Rows = [.. covered.Rows.Where(row => IsCompared(row.StorageKey))] }, differing);
-        await PaceAsync(page.Bytes + fetchedBytes, stop).ConfigureAwait(false);
+        await PaceAsync(page.Bytes + fetchedBytes, stop);
         return (compared.Count, _total with { IsFinished = compared.Count > 0 });
 
         bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
     }
 
     /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
-    /// <param name="replica">This node's replica.</param>
-    /// <param name="range">The range.</param>
     /// <param name="ranges">On a long link, this gets the rest of the range before the call returns.</param>
     /// <param name="beganAt">What the window has returned.</param>
     /// <param name="stop">Cancels the comparison.</param>
@@ -179,7 +177,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 range = page.Range;
             }
 
-            var responses = await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false);
+            var responses = await RequestAsync([page.ToCompareRequest()], stop);
             if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), SetVersion))
             {
                 return null;
@@ -200,7 +198,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 stop
             );
             LowerCompleteness(response.Completeness);
-            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
+            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
             if (exchanged is not { } fetchedBytes)
             {
                 return null;
@@ -209,7 +207,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             CountRows(covered, differing);
             return new ComparedPage(
                 page.Bytes + fetchedBytes,
-                await splitting.ConfigureAwait(false) is [var ends] ? ReplicaPage.Split(rest, ends) : [rest]
+                await splitting is [var ends] ? ReplicaPage.Split(rest, ends) : [rest]
             );
         }
         finally
@@ -223,12 +221,12 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     {
         // The comparison must see the writes that were accepted under the former members. Storing the newest members
         // (the gossip state) waits for them, because it goes through the same queue to the disk.
-        await services.Gossip.PersistAsync().ConfigureAwait(false);
+        await services.Gossip.PersistAsync();
 
         // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
         // those on a disk that it has since lost, and the comparison must find that write there.
         ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
-        return await RequestAsync(ping, stop).ConfigureAwait(false) is not null;
+        return await RequestAsync(ping, stop) is not null;
     }
 
     /// <summary>
@@ -284,7 +282,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         // hash of the local record, so a record that is equal by now comes back as an empty response of the kind Same.
         var local = differing.ConvertAll(storageKey => replica.Find(storageKey));
         var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, local[at]));
-        var remote = await RequestAsync(reads, stop).ConfigureAwait(false);
+        var remote = await RequestAsync(reads, stop);
         if (remote is null)
         {
             return null;
@@ -297,7 +295,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                     services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
             )
             .ToList();
-        var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);
+        var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write));
 
         // Send the rows that only this replica has, and those whose merged record differs from the remote one.
         var writes = localOnly.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
@@ -315,7 +313,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             }
         }
 
-        var responses = await RequestAsync(writes, stop).ConfigureAwait(false);
+        var responses = await RequestAsync(writes, stop);
         CountRepairs(fetched, sent: responses?.Length ?? 0, wasSendRejected: responses is null);
 
         // This replica rejects a fetched row if its generation is too old, or the disk is low.
@@ -346,7 +344,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// </summary>
     private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop)
     {
-        if (await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is not { } responses)
+        if (await services.Peers.RequestAllAsync(node, requests, stop) is not { } responses)
         {
             return null;
         }

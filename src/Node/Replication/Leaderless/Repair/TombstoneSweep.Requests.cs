@@ -34,8 +34,7 @@ internal sealed partial class TombstoneSweep
         var nonOwners = swept.ReplicaSet.IsPlaced
             ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
             : [];
-        var responses = await Task.WhenAll(nonOwners.Select(node => server.RequestAsync(node, requests, stop)))
-            .ConfigureAwait(false);
+        var responses = await Task.WhenAll(nonOwners.Select(node => server.RequestAsync(node, requests, stop)));
 
         // The second response has the last generation in which the member had hinted rows. For example, if the last
         // pass ended by starting generation 8 (_lastPassGeneration), 7 is safe, and 8 is not.
@@ -56,11 +55,10 @@ internal sealed partial class TombstoneSweep
     private async Task<long?> PingAllAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
         var responses = await SendToMembersAsync(
-                members,
-                [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)],
-                stop
-            )
-            .ConfigureAwait(false);
+            members,
+            [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)],
+            stop
+        );
         return responses?.Min(member => PingReply.Of(member[0]).Time);
     }
 
@@ -68,8 +66,7 @@ internal sealed partial class TombstoneSweep
     private async Task<long?> PingMajorityAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
         ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)];
-        var responses = await Task.WhenAll(members.Nodes.Select(node => server.RequestAsync(node, ping, stop)))
-            .ConfigureAwait(false);
+        var responses = await Task.WhenAll(members.Nodes.Select(node => server.RequestAsync(node, ping, stop)));
         var times = responses.OfType<ReplicaResponse[]>().Select(response => PingReply.Of(response[0]).Time).ToList();
         return times.Count >= members.Majority ? times.Min() : null;
     }
@@ -89,7 +86,7 @@ internal sealed partial class TombstoneSweep
         var (members, partition, replicaSet, _) = swept;
         if (!replicaSet.IsPlaced)
         {
-            return await SendToMembersAsync(members, requests, stop, keepsRecords).ConfigureAwait(false);
+            return await SendToMembersAsync(members, requests, stop, keepsRecords);
         }
 
         // Only a placed partition's first owner sweeps it, so going backward makes this node the last. After a failure,
@@ -97,9 +94,7 @@ internal sealed partial class TombstoneSweep
         var responses = new List<ReplicaResponse[]>();
         for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {
-            var reply = await server
-                .RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
-                .ConfigureAwait(false);
+            var reply = await server.RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords);
             // A member that has lost its disk responds with another disk id than the layout names, and does not count.
             if (reply is null || !Array.TrueForAll(reply, response => replicaSet.IsFromExpectedDisk(at, response)))
             {
@@ -131,10 +126,7 @@ internal sealed partial class TombstoneSweep
         var others = members.Learners.Concat(members.Nodes).Where(node => node != services.Options.Node);
         foreach (var node in others.Append(services.Options.Node))
         {
-            if (
-                await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords).ConfigureAwait(false)
-                is not { } responded
-            )
+            if (await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords) is not { } responded)
             {
 #if CHAOS
                 if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetWhileAway))

@@ -60,17 +60,14 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // - Only a majority: it just turns this replica's expired rows into tombstones.
         // - Fewer: it only counts the tombstones.
         var tableForPings = tables.First().Created;
-        var slowestClockOfAll = AwaitsFormerDisks()
-            ? null
-            : await PingAllAsync(members, tableForPings, stop).ConfigureAwait(false);
-        var slowestClock =
-            slowestClockOfAll ?? await PingMajorityAsync(members, tableForPings, stop).ConfigureAwait(false);
+        var slowestClockOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, tableForPings, stop);
+        var slowestClock = slowestClockOfAll ?? await PingMajorityAsync(members, tableForPings, stop);
         var pass = new Pass(members, slowestClock) { AreAllReachable = slowestClockOfAll is not null };
         foreach (var table in tables)
         {
             foreach (var partition in Partitions.Of(table))
             {
-                await ScanPartitionAsync(pass, table, partition, stop).ConfigureAwait(false);
+                await ScanPartitionAsync(pass, table, partition, stop);
             }
         }
 
@@ -80,7 +77,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             pass.Fingerprints.Sort();
             // Start a generation even without tombstones, because generations also reveal rollbacks: Gossip treats a
             // folder whose generation is below the minimum as rolled back.
-            var isStarted = await StartGenerationAsync(members, tableForPings, stop).ConfigureAwait(false);
+            var isStarted = await StartGenerationAsync(members, tableForPings, stop);
             _lastPassFingerprints = isStarted ? pass.Fingerprints : [];
         }
     }
@@ -88,7 +85,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// <summary>Finds a partition's deleted and expired rows in this replica, page by page, and sweeps them.</summary>
     private async Task ScanPartitionAsync(Pass pass, Table table, long partition, CancellationToken stop)
     {
-        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+        var replica = await services.Local.OpenAsync(table.Created);
         var replicaSet = services.ReplicasOf(partition);
         // A placed partition is not swept while its table rejects requests, as until a restore has loaded its rows.
         var rejectsRequests = services.CheckRequest(table, options: default) is not null;
@@ -106,15 +103,15 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             if (pass.HasMajority)
             {
                 // This turns the expired rows into tombstones, in the local replica and in the list.
-                await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
+                await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead);
             }
 
             var removed = pass.AreAllReachable
-                ? await SweepOwnShareAsync(pass, table, swept, dead, generation, stop).ConfigureAwait(false)
+                ? await SweepOwnShareAsync(pass, table, swept, dead, generation, stop)
                 : 0;
             pass.RemainingTombstones += dead.Count - removed;
             unscanned = unscanned.After(page.Range);
-            await services.CompareRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
+            await services.CompareRateLimit.PaceAsync(page.Bytes, stop);
         }
     }
 
@@ -134,7 +131,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         var fingerprints = pass.Fingerprints;
         var countBeforePage = fingerprints.Count;
         var share = dead.FindAll(swept.IsResponsibleFor);
-        if (await SweepPageAsync(swept, share, fingerprints, generation, stop).ConfigureAwait(false) is { } removed)
+        if (await SweepPageAsync(swept, share, fingerprints, generation, stop) is { } removed)
         {
             return removed;
         }
@@ -143,7 +140,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         fingerprints.RemoveRange(countBeforePage, fingerprints.Count - countBeforePage);
 
         // If all members still respond, one has only rejected a request, and the pass continues with the next page.
-        pass.AreAllReachable = await PingAllAsync(pass.Members, table.Created, stop).ConfigureAwait(false) is not null;
+        pass.AreAllReachable = await PingAllAsync(pass.Members, table.Created, stop) is not null;
         return 0;
     }
 
@@ -187,14 +184,14 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// </summary>
     private async Task<bool> StartGenerationAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
-        if (await PingAllAsync(members, table, stop).ConfigureAwait(false) is null)
+        if (await PingAllAsync(members, table, stop) is null)
         {
             return false;
         }
 
         var next = services.Gossip.State.Generation + 1;
         services.Gossip.Merge(services.Gossip.State with { Generation = next });
-        var isAnnounced = await PingAllAsync(members, table, stop).ConfigureAwait(false) is not null;
+        var isAnnounced = await PingAllAsync(members, table, stop) is not null;
         _lastPassGeneration = isAnnounced ? next : _lastPassGeneration;
         return isAnnounced;
     }
@@ -222,13 +219,13 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         var mayRemove = true;
         if (dead.Exists(row => WasSentByLastPass(swept, row)))
         {
-            mayRemove = await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
+            mayRemove = await HadNoHintedRowsAsync(swept, stop);
         }
 
         // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record. Only which
         // of the three matters, so the records are not kept. responses[r][i] is the response of replica r for dead[i].
         var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
-        var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false).ConfigureAwait(false);
+        var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false);
         if (responses is null)
         {
             return null;
@@ -240,7 +237,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // Step 4: send those requests. First raise the floor, above which all new writes are stamped. A new write that
         // is earlier than a removed tombstone would lose on a replica that still has it.
         services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
-        return await SendToReplicasAsync(swept, requests, stop).ConfigureAwait(false) is null
+        return await SendToReplicasAsync(swept, requests, stop) is null
             ? null
             : requests.Count(request => request.Kind == ReplicaRequestKind.Forget);
     }

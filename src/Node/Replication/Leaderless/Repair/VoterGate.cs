@@ -53,13 +53,13 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newestTable);
         var voterPolls = staying.Select(voter => PollUntilAsync(voter, query, limit.Token)).ToList();
 
-        var isMajorityCaughtUp = await WaitForMajorityAsync(voterPolls).ConfigureAwait(false);
-        var isNodeReady = await nodeReady.ConfigureAwait(false);
+        var isMajorityCaughtUp = await WaitForMajorityAsync(voterPolls);
+        var isNodeReady = await nodeReady;
         // Ends the remaining polls, which then return false.
-        await limit.CancelAsync().ConfigureAwait(false);
+        await limit.CancelAsync();
         if (!isMajorityCaughtUp)
         {
-            var areCaughtUp = await Task.WhenAll(voterPolls).ConfigureAwait(false);
+            var areCaughtUp = await Task.WhenAll(voterPolls);
             var behind = string.Join(", ", staying.Where((_, index) => !areCaughtUp[index]));
             return "too few replicas of the tables without a leader are complete and compared since the "
                 + $"members changed last, so this waits for {behind}: {Advice}";
@@ -82,7 +82,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         var succeeded = 0;
         await foreach (var poll in Task.WhenEach(polls))
         {
-            succeeded += await poll.ConfigureAwait(false) ? 1 : 0;
+            succeeded += await poll ? 1 : 0;
             if (succeeded >= majority)
             {
                 return true;
@@ -115,7 +115,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         // A learner may have been a voter, and have the only copy of a write with w=1. LearnerDelivery sends its rows
         // to the voters in the background, and its reply to a ping says whether that is still pending.
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
-        var hasDelivered = await PollUntilAsync(node, ping, limit.Token, HasDelivered).ConfigureAwait(false);
+        var hasDelivered = await PollUntilAsync(node, ping, limit.Token, HasDelivered);
         return hasDelivered ? null : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
 
         static bool HasDelivered(ReplicaResponse response) => !PingReply.Of(response).HasUndeliveredRows;
@@ -136,16 +136,14 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         {
             while (true)
             {
-                var responses = await server
-                    .RequestAsync(node, [request], limit, PeerChannel.CopyReads)
-                    .ConfigureAwait(false);
+                var responses = await server.RequestAsync(node, [request], limit, PeerChannel.CopyReads);
                 // The responses are null if the node is silent or rejects the request. Without isEnough, any will do.
                 if (responses is [var response] && isEnough?.Invoke(response) != false)
                 {
                     return true;
                 }
 
-                await Task.Delay(_pollInterval, services.Time, limit).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, limit);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

@@ -93,23 +93,23 @@ internal sealed partial class FolderGuard
         var isReallyOfAnotherHistory = former.History != nodes.HistoryId;
         if (isReallyOfAnotherHistory)
         {
-            await ForgetTablesAfterForkAsync(replica, former, fork).ConfigureAwait(false);
-            await RecordIfRecoveredFromThisFolderAsync(replica).ConfigureAwait(false);
+            await ForgetTablesAfterForkAsync(replica, former, fork);
+            await RecordIfRecoveredFromThisFolderAsync(replica);
         }
 
         WarnIfTablesAreUnproven(replica, former, fork);
 
         // The stored progress of the tombstone sweeps still applies only if the folder has tables left.
         gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
-        await gossip.PersistAsync().ConfigureAwait(false);
+        await gossip.PersistAsync();
         return true;
     }
 
     /// <summary>Drops the tables whose ids may be reused, and all else that refers to tables by id.</summary>
     private async Task ForgetTablesAfterForkAsync(LocalReplica replica, FolderMetadata former, long fork)
     {
-        await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable).ConfigureAwait(false);
-        await replica.ForgetDropsAsync().ConfigureAwait(false);
+        await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable);
+        await replica.ForgetDropsAsync();
         layouts.Reset();
     }
 
@@ -144,7 +144,6 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
-    /// <param name="metadata">The folder's metadata.</param>
     /// <param name="hasRunHere">
     /// Whether this node has served the folder's tables, so that it was not copied here from elsewhere. This is the
     /// substitute for a history id that is not reliable.

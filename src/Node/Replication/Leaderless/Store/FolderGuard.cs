@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// has written, and they send that back.</item>
 /// </list>
 /// </summary>
-/// <param name="options">The settings.</param>
 /// <param name="nodes">The members, and the id of the cluster's current history.</param>
 /// <param name="tables">The table definitions.</param>
 /// <param name="local">Opens this node's folder.</param>
@@ -84,7 +83,7 @@ internal sealed partial class FolderGuard(
         var replica = local.Open();
         if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
         {
-            var isRenewed = await replica.RenewAsync(sender.ReceiverMark).ConfigureAwait(false);
+            var isRenewed = await replica.RenewAsync(sender.ReceiverMark);
             // The cached layouts know this disk by its old id.
             layouts.Reset();
             if (isRenewed)

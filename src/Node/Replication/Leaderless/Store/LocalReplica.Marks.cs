@@ -127,7 +127,7 @@ internal sealed partial class LocalReplica
     public async Task<bool> RenewAsync(FolderMark mark)
     {
         var isRenewed = false;
-        await RunOnWriterAsync(RenewIfStillBehind).ConfigureAwait(false);
+        await RunOnWriterAsync(RenewIfStillBehind);
         return isRenewed;
 
         void RenewIfStillBehind()

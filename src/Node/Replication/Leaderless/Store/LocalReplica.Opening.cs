@@ -20,7 +20,6 @@ internal sealed partial class LocalReplica
     private const int ReplayBatchBytes = 8 << 20;
 
     /// <summary>Opens the replica in a data folder, or creates one there.</summary>
-    /// <param name="dataFolder">The data folder.</param>
     /// <param name="failed">Called when the store has failed, so that the process must end.</param>
     /// <param name="name">The name of its folder; another than the default for one that was set aside.</param>
     /// <param name="environment">A simulation's log, store and scheduler; null for the real ones.</param>

@@ -74,7 +74,7 @@ internal sealed partial class LocalReplicaManager
         foreach (var table in afterFork)
         {
             SaveRowsToFile(replica, table);
-            await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
+            await replica.ChangeTablesAsync(stored => stored.Without(table));
         }
 
         _servedTables.Remove(table => table > fork && !idsToRefill.Contains(table));
@@ -89,7 +89,7 @@ internal sealed partial class LocalReplicaManager
     {
         var replica = Open();
         SaveRowsToFile(replica, table);
-        await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
+        await replica.ChangeTablesAsync(stored => stored.Without(table));
         _servedTables.Remove(listed => listed == table);
     }
 

@@ -16,10 +16,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
 /// that a recovery has lost, and Restore imports the rows of a backup.</para>
 /// </remarks>
-/// <param name="options">The settings.</param>
 /// <param name="nodes">The members that store replicas.</param>
 /// <param name="definitions">The table definitions.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Where damage is reported.</param>
 internal sealed partial class LocalReplicaManager(
     LeaderlessOptions options,
@@ -111,7 +109,6 @@ internal sealed partial class LocalReplicaManager(
     /// </summary>
     public Task PersistDropAsync(long table) => table > 0 ? Open().RecordDropAsync(table) : Task.CompletedTask;
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         lock (_opening)
@@ -165,9 +162,9 @@ internal sealed partial class LocalReplicaManager(
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {
-        await replica
-            .ChangeTablesAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
-            .ConfigureAwait(false);
+        await replica.ChangeTablesAsync(tables =>
+            tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table))
+        );
 
         // Only now, because InitialCompleteness would take a listed table for a lost one.
         _servedTables.Add([table]);

@@ -84,7 +84,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// For example, two recoveries wrote their first configurations at the log indexes 200 and 500, and the folder's is
     /// at 300. So it has run after the first recovery but never saw the second, whose fork applies.
     /// </remarks>
-    /// <param name="metadata">The folder's metadata.</param>
     /// <param name="named">The index of the ancestor that the folder names, or <see cref="NoAncestor"/>.</param>
     /// <param name="hasRunHere">Whether that release may have run the folder on this node.</param>
     private long InferForkOfOlderRelease(FolderMetadata metadata, int named, bool hasRunHere)

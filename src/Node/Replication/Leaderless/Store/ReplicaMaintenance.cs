@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <see cref="JobInputs"/> with which it last ran, a summary of the definitions, layouts and members. It is
 /// skipped while that stays the same.
 /// </remarks>
-/// <param name="services">The shared services.</param>
 /// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
 /// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
 /// <param name="delivery">Sends a learner's rows to the voters, because it may have the only copy of a write.</param>
@@ -75,7 +74,6 @@ internal sealed class ReplicaMaintenance(
     /// <summary>Makes the loop check for work now.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -87,12 +85,12 @@ internal sealed class ReplicaMaintenance(
     private async Task RunAsync(CancellationToken stop)
     {
         // The first wake-up comes when a table without a leader exists.
-        await _wakes.Reader.WaitToReadAsync(stop).ConfigureAwait(false);
+        await _wakes.Reader.WaitToReadAsync(stop);
         _sweptAt = services.Time.GetTimestamp();
         await using var timer = services.Time.CreateTimer(_ => Wake(), null, _pollInterval, _pollInterval);
-        while (await _wakes.Reader.ReadAsync(stop).ConfigureAwait(false))
+        while (await _wakes.Reader.ReadAsync(stop))
         {
-            if (!await services.Guard.AdoptAsync().ConfigureAwait(false))
+            if (!await services.Guard.AdoptAsync())
             {
                 // The folder is from before a recovery, and no job may use it until this node knows which of its tables
                 // still belong to the cluster. Every frame from another member says so. The greeting fetches one, so
@@ -104,11 +102,11 @@ internal sealed class ReplicaMaintenance(
             var inputs = services.ReadJobInputs();
             if (inputs != _syncedWith)
             {
-                await SyncTablesAsync().ConfigureAwait(false);
+                await SyncTablesAsync();
                 _syncedWith = inputs;
             }
 
-            await PersistStateAsync().ConfigureAwait(false);
+            await PersistStateAsync();
             NotifyWitnesses();
             StartLossHandling();
             StartComparisons();
@@ -211,16 +209,16 @@ internal sealed class ReplicaMaintenance(
         foreach (var table in services.Tables.Leaderless)
         {
             // A table's id is the revision that created it. Opening it adds it to the replica.
-            await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+            await services.Local.OpenAsync(table.Created);
             if (Partitions.IsPlaced(table))
             {
                 // Store its newest layout, so that this node never reports an older one after a restart.
-                await services.Layouts.PersistAsync(table.Created).ConfigureAwait(false);
+                await services.Layouts.PersistAsync(table.Created);
             }
             else
             {
                 // A replica that may have lost writes counts for reads again once enough comparisons have finished.
-                await antiEntropy.UpdateCompletenessAsync(table.Created).ConfigureAwait(false);
+                await antiEntropy.UpdateCompletenessAsync(table.Created);
             }
         }
 
@@ -229,9 +227,9 @@ internal sealed class ReplicaMaintenance(
         {
             // Writes that this node acknowledged without a majority may have followed the drop. So wait until the
             // queued writes are on disk, and save such rows to a file before the table is removed.
-            await replica.DrainAsync().ConfigureAwait(false);
+            await replica.DrainAsync();
             services.Isolated.SaveDropped(gone);
-            await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
+            await replica.ChangeTablesAsync(tables => tables.Without(gone));
         }
 
         // Forget what is cached about dropped tables and former members.
@@ -245,14 +243,14 @@ internal sealed class ReplicaMaintenance(
     private async Task PersistStateAsync()
     {
         // Store the gossip state, how far the other members have written, and which tables have isolated writes.
-        await services.Gossip.PersistAsync().ConfigureAwait(false);
-        await services.Guard.PersistAsync().ConfigureAwait(false);
-        await services.Isolated.PersistAsync().ConfigureAwait(false);
+        await services.Gossip.PersistAsync();
+        await services.Guard.PersistAsync();
+        await services.Isolated.PersistAsync();
 
         // Store the known retries, so that their earlier attempts are still rejected after a restart.
         if (services.Local.Attempts.TakeUnsaved() is { } retries)
         {
-            await services.Local.Open().StoreMetadataAsync(MetadataKeys.Retries, retries).ConfigureAwait(false);
+            await services.Local.Open().StoreMetadataAsync(MetadataKeys.Retries, retries);
         }
     }
 
@@ -274,7 +272,7 @@ internal sealed class ReplicaMaintenance(
                 "first greeting",
                 async stop =>
                 {
-                    await services.Witnesses.GreetAsync(stop).ConfigureAwait(false);
+                    await services.Witnesses.GreetAsync(stop);
                     _hasGreetedWitnesses = true;
                 }
             );
@@ -295,7 +293,7 @@ internal sealed class ReplicaMaintenance(
             var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions())
         )
         {
-            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+            var replica = await services.Local.OpenAsync(table.Created);
             replica.Conflicts.FillTable(replica, table, stop);
         }
 
@@ -314,7 +312,7 @@ internal sealed class ReplicaMaintenance(
         // The previous sweep may have finished since this one was found due.
         if (IsSweepDue())
         {
-            await sweep.RunAsync(stop).ConfigureAwait(false);
+            await sweep.RunAsync(stop);
             Volatile.Write(ref _sweptAt, services.Time.GetTimestamp());
         }
     }

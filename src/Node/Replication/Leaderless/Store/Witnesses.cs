@@ -93,12 +93,9 @@ internal sealed class Witnesses(
     /// </summary>
     public async Task GreetAsync(CancellationToken stop)
     {
-        await foreach (
-            var exchange in Task.WhenEach(WitnessNodes.Select(node => ExchangeMarksAsync(node, stop)))
-                .ConfigureAwait(false)
-        )
+        await foreach (var exchange in Task.WhenEach(WitnessNodes.Select(node => ExchangeMarksAsync(node, stop))))
         {
-            if (await exchange.ConfigureAwait(false))
+            if (await exchange)
             {
                 break;
             }
@@ -123,8 +120,7 @@ internal sealed class Witnesses(
         // read at once. That rejection counts as a response.
         var response = await peers
             .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, table: 0), PeerChannel.CopyComparisons)
-            .WaitAsync(stop)
-            .ConfigureAwait(false);
+            .WaitAsync(stop);
         if (response is not null)
         {
             _sentMarks[node] = mark;
