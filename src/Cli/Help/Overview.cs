@@ -84,7 +84,8 @@ internal static class Overview
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
           --token-file <file>     Your token (RAFT_TOKEN_FILE, or itself in RAFT_TOKEN)
           --ca <file>             The CAs that signed the nodes' certificates (RAFT_CA)
-          --cert, --cert-key      Files of your certificate (RAFT_CERT, RAFT_CERT_KEY)
+          --cert <file>           Your certificate (RAFT_CERT)
+          --cert-key <file>       Its key (RAFT_CERT_KEY)
           --session-file <file>   Keeps a session between commands (RAFT_SESSION_FILE)
           --json                  Print JSON, for programs
           --timeout <time>        How long to try, as 500ms or 1m (default: 10s)
@@ -108,11 +109,6 @@ internal static class Overview
         output.WriteLine("Commands:");
         foreach (var (title, lines) in _groups)
         {
-            if (title != _groups[0].Title)
-            {
-                output.WriteLine();
-            }
-
             output.WriteLine($" {title}");
             foreach (var (name, summary) in lines.Where(line => commands.Exists(command => command.Name == line.Name)))
             {

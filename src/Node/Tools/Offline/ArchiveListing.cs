@@ -7,11 +7,11 @@ internal static class ArchiveListing
 {
     /// <summary>
     /// Prints each history of the archive (one epoch of a cluster) with the ranges of revisions that can be restored.
-    /// A history comes after the one that it was restored from.
+    /// In the text, a history comes after the one that it was restored from. The JSON keeps the order of the names,
+    /// on which programs rely.
     /// </summary>
     public static void Print(List<ArchivedHistory> histories, bool asJson, TextWriter output)
     {
-        histories = [.. histories.OrderBy(history => history.Epoch).ThenBy(history => history.Files[0].CreatedAt)];
         if (asJson)
         {
             var archive = new ArchiveOutput([.. histories.Select(HistoryOutput.Of)]);
@@ -24,7 +24,7 @@ internal static class ArchiveListing
             output.WriteLine("no scheduled backups");
         }
 
-        foreach (var history in histories)
+        foreach (var history in histories.OrderBy(each => each.Epoch).ThenBy(each => each.Files[0].CreatedAt))
         {
             // Without ranges, the history's own text says that it has no full backup.
             output.WriteLine(history.Ranges.Count == 0 ? history.ToString() : history.Name);
