@@ -158,7 +158,7 @@ public sealed class DiskCopyTests
     [Theory, Long]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task Newer_disk_that_returns_after_a_snapshot_keeps_its_rows_until_it_is_named(int starts)
+    public async Task Newer_disk_that_returns_after_a_snapshot_keeps_its_rows_until_named(int starts)
     {
         await using var eu = await StartOnAsync("eu", []);
         var (snapshot, newer) = await StopCutOffAsync(eu, "paid");
@@ -195,7 +195,7 @@ public sealed class DiskCopyTests
     }
 
     [Fact, Long]
-    public async Task Snapshot_with_unsent_writes_needs_no_operator_if_the_site_went_on_from_it()
+    public async Task Snapshot_with_unsent_writes_needs_no_operator_if_the_site_ran_on_it()
     {
         await using var eu = await StartOnAsync("eu", []);
         var (_, snapshot) = await StopCutOffAsync(eu, "paid");
