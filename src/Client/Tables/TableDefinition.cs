@@ -128,6 +128,15 @@ public enum ColumnType
 /// <param name="Type">What it holds.</param>
 public sealed record Column(string Name, ColumnType Type)
 {
+    /// <summary>The <see cref="Format"/> of a column of times.</summary>
+    public const string TimeFormat = "date-time";
+
+    /// <summary>
+    /// The form of a text column's values: <see cref="TimeFormat"/>, or null for any text. A definition that omits it
+    /// keeps the column's format.
+    /// </summary>
+    public string? Format { get; init; }
+
     /// <summary>Whether it may be null, or left out.</summary>
     public bool Nullable { get; init; }
 
@@ -147,6 +156,13 @@ public sealed record Column(string Name, ColumnType Type)
     /// </summary>
     [JsonExtensionData]
     public IDictionary<string, JsonElement>? OtherMembers { get; set; }
+
+    /// <summary>
+    /// Creates a column of times. The node accepts RFC 3339 with any offset and stores UTC with six decimals, so
+    /// filters and indexes follow the order of time.
+    /// </summary>
+    /// <param name="name">The column's name.</param>
+    public static Column Time(string name) => new(name, ColumnType.Text) { Format = TimeFormat };
 
     /// <summary>Returns a copy of the column with a default value.</summary>
     /// <param name="json">The default as JSON, such as <c>0</c> or <c>"now"</c>.</param>

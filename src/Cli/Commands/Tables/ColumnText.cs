@@ -22,12 +22,12 @@ internal static class ColumnText
         {
             result.AddError(
                 $"'{text}' is no column; write name:type, name:type? or name:type=default, "
-                    + $"with type one of string, number, boolean, object, array, any."
+                    + $"with type one of string, number, boolean, time, object, array, any."
             );
             return new Column("", ColumnType.Any);
         }
 
-        var column = new Column(name, type) { Nullable = nullable };
+        var column = (typeName == "time" ? Column.Time(name) : new Column(name, type)) with { Nullable = nullable };
         return value is null ? column : column.WithDefault(DefaultOf(type, value));
     }
 
@@ -38,7 +38,7 @@ internal static class ColumnText
                 string.Join(
                     ' ',
                     columns.Select(column =>
-                        $"{column.Name}:{NameOf(column.Type)}{(column.Nullable ? "?" : "")}{DefaultOf(column)}"
+                        $"{column.Name}:{TypeNameOf(column)}{(column.Nullable ? "?" : "")}{DefaultOf(column)}"
                     )
                 )
             )
@@ -82,7 +82,7 @@ internal static class ColumnText
     private static ColumnType? TypeOf(string name) =>
         name switch
         {
-            "string" => ColumnType.Text,
+            "string" or "time" => ColumnType.Text,
             "number" => ColumnType.Number,
             "boolean" => ColumnType.Boolean,
             "object" => ColumnType.Object,
@@ -91,6 +91,8 @@ internal static class ColumnText
             _ => null,
         };
 
-    private static string NameOf(ColumnType type) =>
-        type is ColumnType.Text ? "string" : type.ToString().ToLowerInvariant();
+    private static string TypeNameOf(Column column) =>
+        column.Format is Column.TimeFormat ? "time"
+        : column.Type is ColumnType.Text ? "string"
+        : column.Type.ToString().ToLowerInvariant();
 }
