@@ -80,6 +80,7 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     {
         Members = [.. members.OrderBy(member => member.Id, StringComparer.Ordinal)];
         StateVersion = stateVersion;
+        Majority = (Voters.Count() / 2) + 1;
     }
 
     /// <summary>All members.</summary>
@@ -115,7 +116,7 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public bool HasPriorities => Members.Any(member => member.AssignedPriority is not null);
 
     /// <summary>How many voters make a majority.</summary>
-    public int Majority => (Members.Count(member => member.IsVoter) / 2) + 1;
+    public int Majority { get; }
 
     /// <summary>The configuration in which a cluster begins: all members are voters.</summary>
     public static ClusterConfiguration Initial(IEnumerable<Member> members) =>

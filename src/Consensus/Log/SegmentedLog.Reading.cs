@@ -15,7 +15,8 @@ public sealed partial class SegmentedLog
     /// <returns>The entries; none if the first one was truncated or compacted meanwhile.</returns>
     public IReadOnlyList<LogEntry> Read(long first, long last, int maximumBytes)
     {
-        var entries = new List<LogEntry>();
+        // Most reads are of one entry, for which a list would allocate room for four.
+        var entries = new List<LogEntry>(capacity: 1);
         long budget = maximumBytes;
         var next = first;
         while (next <= last && ReadRecentOrLocate(next, last, ref budget, entries) is { } run)

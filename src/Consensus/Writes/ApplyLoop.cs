@@ -220,15 +220,15 @@ internal sealed class ApplyLoop(
         {
             var entries = log.Read(applied + 1, committed, ReadBytes);
             Invariant.Holds(entries.Count > 0, "what is committed and not applied is in the log");
-            foreach (var entry in entries)
+            for (var at = 0; at < entries.Count; at++)
             {
                 if (_closed || _runner != runner)
                 {
                     return;
                 }
 
-                ApplyEntry(entry, runner);
-                applied = entry.Index;
+                ApplyEntry(entries[at], runner);
+                applied = entries[at].Index;
             }
         }
     }
