@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Api;
 internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection);
 
 /// <summary>
-/// Proposes a write on the leader. It prepares the transaction from the local rows, checks memory and disk space, adds
-/// the idempotency key and fences, and prepares it again if a table's definition changed meanwhile. Before it rejects a
+/// Proposes a write on the leader. It prepares the transaction from the local rows, takes it through
+/// <see cref="WriteAdmission"/>, and prepares it again if a table's definition changed meanwhile. Before it rejects a
 /// write because of the local rows, it makes sure that they are up to date.
 /// </summary>
 internal static class Proposals
@@ -41,8 +41,6 @@ internal static class Proposals
         bool deferred = false
     )
     {
-        var node = request.Node;
-        var options = request.Options;
         var hasCaughtUp = false;
 
         // Each round has three steps: prepare, check, propose. It is repeated if the rows were stale, if the cluster
@@ -52,7 +50,7 @@ internal static class Proposals
         {
             // A write may touch shared rows, which needs the site's name. A new leader may learn only while it catches
             // up that its cluster is a site.
-            if (node.Sites is { HasIdentity: false } sites)
+            if (request.Node.Sites is { HasIdentity: false } sites)
             {
                 deferred = false;
                 if (!await sites.WaitForIdentityAsync(deadline.Token))
@@ -63,11 +61,11 @@ internal static class Proposals
 
             // 1. Prepare the transaction. A removal of many rows waits for its turn among the long reads, unless it is
             // deferred: the items of a batch must keep their order. Large removals are proposed one at a time below.
-            var (plan, capacityProblem, isLarge) =
+            var examined =
                 change.RemovesMany && !deferred
                     ? await ExamineRemovalAsync(request, change, deadline)
                     : Examine(request, change, deferred);
-            if (capacityProblem is null && plan.Rejection is { } rejection)
+            if (examined.Plan.Rejection is { } rejection)
             {
                 // The rejection may come from stale rows. Catch up once, and prepare again.
                 if (hasCaughtUp)
@@ -84,27 +82,22 @@ internal static class Proposals
                 continue;
             }
 
-            // 2. Check the disks. A write that lets history be compacted always passes, because it frees space.
-            var transaction = plan.Transaction;
-            if (!change.FreesHistory)
-            {
-                capacityProblem ??= DiskSpaceChecks.Reject(node, transaction.Span);
-            }
-
-            using var space = capacityProblem is null ? node.StoredBytes.Reserve(request, transaction.Span) : null;
-            capacityProblem ??= space?.Rejection;
-            if (capacityProblem is not null)
+            // 2. Check the node's capacity.
+            using var admission = WriteAdmission.Check(request, examined, change.FreesHistory);
+            if (admission.Rejection is not null)
             {
                 // A retry still gets the outcome that is stored under its key.
                 var earlier = key is null ? null : await CatchUpAsync(request, key, deadline);
-                return earlier ?? new Decision(Proposal: null, capacityProblem);
+                return earlier ?? new Decision(Proposal: null, admission.Rejection);
             }
 
             // 3. Charge the caller's rate limits, and propose.
-            await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
-            var proposal = isLarge
-                ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
-                : await ProposeAsync(request, change, Frame(key, options, transaction), deferred, deadline);
+            await WriteWorkLimits.ChargeAsync(request, examined.Plan.Transaction, deadline);
+            var proposal = await (
+                change is BatchItem && !examined.IsLarge
+                    ? ProposeItemAsync(request, examined.Plan.Transaction, key, deferred, deadline)
+                    : WriteAdmission.ProposeAsync(request, examined, key, deadline)
+            );
             ChargeForStoredOutcome(request, key, proposal);
 
             // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
@@ -205,48 +198,37 @@ internal static class Proposals
     ) => WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
     /// <summary>Prepares the transaction, and checks it against the memory limits.</summary>
-    /// <returns>
-    /// The plan, which has either the transaction or a rejection; the error if memory does not suffice; and whether it
-    /// removes so many keys that it must not share an entry with another such removal (<c>IsLarge</c>).
-    /// </returns>
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
-        var node = request.Node;
-        var memory = request.Node.WriteMemoryLimits;
-
         // A request may be rejected already, unless it is a retry with a stored outcome. As a rejected plan, it makes
         // DecideAsync catch up, which looks for that outcome.
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
             : change.Prepare(request);
-        if (plan.Rejection is not null)
-        {
-            return new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false);
-        }
-
-        var transaction = plan.Transaction.Span;
-
-        // The keys that one revision removes must fit into memory. Rows on a lease count too, because its end removes
-        // them all at once.
-        var capacityProblem = change.FreesHistory
-            ? null
-            : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
-        var isLarge =
-            capacityProblem is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction);
-        return new ExaminedWrite(plan, capacityProblem, isLarge);
+        return plan.Rejection is not null || change.FreesHistory
+            ? new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false)
+            : WriteAdmission.Examine(
+                request,
+                plan,
+                mayRemove: change.RemovesMany || change.PutsOnLease,
+                mayBeLarge: change.RemovesMany && !deferred
+            );
     }
 
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>
-    private static ValueTask<Proposal> ProposeAsync(
+    private static ValueTask<Proposal> ProposeItemAsync(
         RequestContext request,
-        Change change,
-        ReadOnlyMemory<byte> framed,
+        ReadOnlyMemory<byte> transaction,
+        IdempotencyOptions? key,
         bool deferred,
         Deadline deadline
     ) =>
-        change is BatchItem
-            ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, deferred)
-            : request.Node.WriteThrottle.ProposeAsync(request, framed, deadline);
+        request.Node.Consensus.ProposeAsync(
+            Frame(key, request.Options, transaction),
+            request.Options.Durability,
+            deadline.Token,
+            deferred
+        );
 
     /// <summary>Every node stores an outcome under its idempotency key, with the rows that it returns.</summary>
     private static void ChargeForStoredOutcome(RequestContext request, IdempotencyOptions? key, Proposal proposal)

@@ -130,15 +130,6 @@ internal sealed class WriteMemoryLimits
     }
 
     /// <summary>
-    /// Combines <see cref="Reject"/> and <see cref="IsLarge"/> for a write that may remove many rows.
-    /// </summary>
-    public ExaminedWrite ExamineRemoval(RequestContext request, Plan plan)
-    {
-        var problem = Reject(request, plan.Transaction.Span, mayRemove: true);
-        return new ExaminedWrite(plan, problem, problem is null && IsLarge(request.Node.Store, plan.Transaction.Span));
-    }
-
-    /// <summary>
     /// Whether a write removes so many keys that it must not share a log entry with other large removals.
     /// </summary>
     public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>

@@ -28,11 +28,11 @@ internal static class ProposalPath
     {
         var node = request.Node;
         await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
-        // Check that the node has memory for the write. A removal is large if it must not share a log entry with other
-        // large ones, because all keys of an entry are in memory together.
+
+        // A follower checks the memory too, because it may forward only the transaction.
         var examined = removesMany
-            ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : ExamineSmallWrite(request, transaction.Span);
+            ? await ExamineRemovalAsync(request, transaction, deadline)
+            : WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: false);
         if (examined.CapacityProblem is { } tooLarge)
         {
             return conclude(request, null, new Result.Rejected(tooLarge));
@@ -50,26 +50,13 @@ internal static class ProposalPath
                     return conclude(request, null, new Result.Rejected(Forwarding.TimedOut(request)));
                 }
 
-                if (DiskSpaceChecks.Reject(node, transaction.Span) is { } full)
+                using var admission = WriteAdmission.Check(request, examined);
+                if (admission.Rejection is { } rejection)
                 {
-                    return conclude(request, null, new Result.Rejected(full));
+                    return conclude(request, null, new Result.Rejected(rejection));
                 }
 
-                using var space = node.StoredBytes.Reserve(request, transaction.Span);
-                if (space?.Rejection is { } overQuota)
-                {
-                    return conclude(request, null, new Result.Rejected(overQuota));
-                }
-
-                var proposal = examined.IsLarge
-                    ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(
-                        node,
-                        transaction,
-                        key: null,
-                        request.Options,
-                        deadline.Token
-                    )
-                    : await node.WriteThrottle.ProposeAsync(request, transaction, deadline);
+                var proposal = await WriteAdmission.ProposeAsync(request, examined, key: null, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {
                     return conclude(request, proposal, null);
@@ -97,22 +84,11 @@ internal static class ProposalPath
         }
     }
 
-    /// <summary>
-    /// Examines a write that removes no range. It still passes <c>mayRemove</c>, because it may put rows on a lease,
-    /// whose end removes them all in one revision.
-    /// </summary>
-    private static ExaminedWrite ExamineSmallWrite(RequestContext request, ReadOnlySpan<byte> transaction) =>
-        new(
-            Plan: default,
-            request.Node.WriteMemoryLimits.Reject(request, transaction, mayRemove: true),
-            IsLarge: false
-        );
-
     /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
-    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
+    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
         WriteWorkLimits.ExamineRemovalAsync(
             request,
-            () => request.Node.WriteMemoryLimits.ExamineRemoval(request, plan),
+            () => WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: true),
             deadline
         );
 
