@@ -7,15 +7,17 @@ using System.Text.Unicode;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Reads numbers and slices from a span. Truncated or invalid input throws an <see cref="InvariantException"/> that
-/// names the field and the offset.
+/// Reads numbers and slices from a span. Truncated or invalid input throws an exception that names the field and the
+/// offset: an <see cref="InvariantException"/>, which ends the node, unless the reader is <see cref="OfUntrusted"/>.
 /// </summary>
-/// <param name="source">The bytes.</param>
 /// <param name="what">A description of the bytes, for error messages.</param>
-internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
+public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
 {
+    private const string AnyField = "a field";
+
     private readonly ReadOnlySpan<byte> _source = source;
     private readonly string _what = what;
+    private bool _isUntrusted;
     private int _offset;
 
     public readonly bool AtEnd => _offset == _source.Length;
@@ -23,19 +25,28 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     /// <summary>How much was read.</summary>
     public readonly int Offset => _offset;
 
-    public byte U8(string field) => Slice(1, field)[0];
+    public readonly int Remaining => _source.Length - _offset;
 
-    public ushort U16(string field) => BinaryPrimitives.ReadUInt16LittleEndian(Slice(2, field));
+    /// <summary>
+    /// A reader of bytes that may be damaged, such as another node's. It throws <see cref="InvalidDataException"/>.
+    /// </summary>
+    public static SpanReader OfUntrusted(ReadOnlySpan<byte> source) => new(source, "a record") { _isUntrusted = true };
 
-    public uint U32(string field) => BinaryPrimitives.ReadUInt32LittleEndian(Slice(4, field));
+    public byte U8(string field = AnyField) => Slice(1, field)[0];
 
-    public long I64(string field) => BinaryPrimitives.ReadInt64LittleEndian(Slice(8, field));
+    public ushort U16(string field = AnyField) => BinaryPrimitives.ReadUInt16LittleEndian(Slice(2, field));
 
-    public ulong U64BigEndian(string field) => BinaryPrimitives.ReadUInt64BigEndian(Slice(8, field));
+    public uint U32(string field = AnyField) => BinaryPrimitives.ReadUInt32LittleEndian(Slice(4, field));
 
-    public ReadOnlySpan<byte> Slice(uint length, string field)
+    public long I64(string field = AnyField) => BinaryPrimitives.ReadInt64LittleEndian(Slice(8, field));
+
+    public ulong U64(string field = AnyField) => BinaryPrimitives.ReadUInt64LittleEndian(Slice(8, field));
+
+    public ulong U64BigEndian(string field = AnyField) => BinaryPrimitives.ReadUInt64BigEndian(Slice(8, field));
+
+    public ReadOnlySpan<byte> Slice(uint length, string field = AnyField)
     {
-        if (length > (uint)(_source.Length - _offset))
+        if (length > (uint)Remaining)
         {
             Fail(field + " is cut short");
         }
@@ -57,7 +68,7 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public readonly SpanReader At(int offset)
     {
         Require(offset >= 0 && offset <= _source.Length, "an offset is outside");
-        return new SpanReader(_source, _what) { _offset = offset };
+        return new SpanReader(_source, _what) { _offset = offset, _isUntrusted = _isUntrusted };
     }
 
     public bool Flag(string field)
@@ -75,10 +86,31 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         return Encoding.UTF8.GetString(text);
     }
 
-    /// <summary>Length:u32 and bytes, copied.</summary>
-    public byte[] LongBytes(string field) => Slice(U32(field), field).ToArray();
+    /// <summary>Length:u8 and UTF-8.</summary>
+    public string ShortText() => Encoding.UTF8.GetString(Slice(U8()));
 
-    public Hash128 Hash(string field) => new(U64BigEndian(field), U64BigEndian(field));
+    /// <summary>Length:u32 and bytes.</summary>
+    public ReadOnlySpan<byte> LongSlice(string field = AnyField) => Slice(U32(field), field);
+
+    /// <summary>Length:u32 and bytes, as a part of the memory whose span is being read.</summary>
+    public ReadOnlyMemory<byte> LongSliceOf(ReadOnlyMemory<byte> source)
+    {
+        var length = LongSlice().Length;
+        return source.Slice(_offset - length, length);
+    }
+
+    /// <summary>Length:u32 and bytes, copied.</summary>
+    public byte[] LongBytes(string field = AnyField) => LongSlice(field).ToArray();
+
+    /// <summary>Reads a count:u32 of items, and checks that so many can fit into the rest.</summary>
+    public int Count(int minItemBytes)
+    {
+        var count = U32();
+        Require(count <= Remaining / minItemBytes, "its items are cut short");
+        return (int)count;
+    }
+
+    public Hash128 Hash(string field = AnyField) => new(U64BigEndian(field), U64BigEndian(field));
 
     public ReadOnlySpan<byte> Rest()
     {
@@ -101,7 +133,7 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public SpanReader Narrow(uint length, string field)
     {
         Slice(length, field);
-        return new SpanReader(_source[.._offset], _what) { _offset = _offset - (int)length };
+        return new SpanReader(_source[.._offset], _what) { _offset = _offset - (int)length, _isUntrusted = _isUntrusted };
     }
 
     public readonly void Require([DoesNotReturnIf(false)] bool condition, string message)
@@ -125,5 +157,9 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     }
 
     [DoesNotReturn, StackTraceHidden]
-    private readonly void Fail(string why) => throw new InvariantException($"{_what}: {why}, at offset {_offset}");
+    private readonly void Fail(string why)
+    {
+        var message = $"{_what}: {why}, at offset {_offset}";
+        throw _isUntrusted ? new InvalidDataException(message) : new InvariantException(message);
+    }
 }

@@ -1,11 +1,16 @@
 using System.Buffers.Binary;
+using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Writes numbers and bytes in sequence into a span of exactly the right length.</summary>
-internal ref struct SpanWriter(Span<byte> target)
+/// <summary>Writes numbers and bytes in sequence into a span that is long enough for them.</summary>
+public ref struct SpanWriter(Span<byte> target)
 {
+    private readonly int _length = target.Length;
     private Span<byte> _rest = target;
+
+    /// <summary>How much was written.</summary>
+    public readonly int Offset => _length - _rest.Length;
 
     public void U8(byte value) => Take(1)[0] = value;
 
@@ -15,9 +20,30 @@ internal ref struct SpanWriter(Span<byte> target)
 
     public void I64(long value) => BinaryPrimitives.WriteInt64LittleEndian(Take(8), value);
 
+    public void U64(ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(Take(8), value);
+
     public void U64BigEndian(ulong value) => BinaryPrimitives.WriteUInt64BigEndian(Take(8), value);
 
-    public void Bytes(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
+    public void Bytes(scoped ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
+
+    public void Hash(Hash128 hash) => hash.Write(Take(Hash128.Length));
+
+    /// <summary>Writes length:u8 and bytes.</summary>
+    public void ShortBytes(scoped ReadOnlySpan<byte> bytes)
+    {
+        U8(checked((byte)bytes.Length));
+        Bytes(bytes);
+    }
+
+    /// <summary>Writes length:u8 and UTF-8.</summary>
+    public void ShortText(string text) => ShortBytes(Encoding.UTF8.GetBytes(text));
+
+    /// <summary>Writes length:u32 and bytes.</summary>
+    public void LongBytes(scoped ReadOnlySpan<byte> bytes)
+    {
+        U32((uint)bytes.Length);
+        Bytes(bytes);
+    }
 
     /// <summary>The encoded length of a key, including its length prefix.</summary>
     public static int LengthOfKey(int keyLength) =>

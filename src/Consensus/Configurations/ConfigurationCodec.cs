@@ -1,6 +1,4 @@
-using System.Buffers.Binary;
-using System.Text;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
@@ -32,33 +30,36 @@ internal static class ConfigurationCodec
     /// <summary>Stands for a priority that was never set.</summary>
     private const ushort NoPriority = ushort.MaxValue;
 
+    // More than three texts of 255 bytes and the numbers need.
+    private const int MaxMemberLength = 800;
+
     public static byte[] Encode(ClusterConfiguration configuration)
     {
         var format = FormatOf(configuration);
-        var bytes = new List<byte> { format };
-        Add(bytes, configuration.StateVersion);
+        var bytes = new byte[MaxMemberLength * (configuration.Members.Length + 1)];
+        var writer = new SpanWriter(bytes);
+        writer.U8(format);
+        writer.U16(checked((ushort)configuration.StateVersion));
         if (format >= FormatWithOrigin)
         {
-            Span<byte> origin = stackalloc byte[sizeof(ulong)];
-            BinaryPrimitives.WriteUInt64LittleEndian(origin, configuration.Origin);
-            bytes.AddRange(origin);
+            writer.U64(configuration.Origin);
         }
 
-        Add(bytes, configuration.Members.Length);
+        writer.U16(checked((ushort)configuration.Members.Length));
         foreach (var member in configuration.Members)
         {
-            bytes.Add((byte)member.Role);
-            bytes.Add((byte)member.Promotion);
-            Add(bytes, member.Id);
-            Add(bytes, Addresses.Format(member.Member.Url));
-            Add(bytes, member.Member.Peer.ToString());
+            writer.U8((byte)member.Role);
+            writer.U8((byte)member.Promotion);
+            writer.ShortText(member.Id);
+            writer.ShortText(Addresses.Format(member.Member.Url));
+            writer.ShortText(member.Member.Peer.ToString());
             if (format == Format)
             {
-                Add(bytes, member.AssignedPriority ?? NoPriority);
+                writer.U16(checked((ushort)(member.AssignedPriority ?? NoPriority)));
             }
         }
 
-        return [.. bytes];
+        return bytes[..writer.Offset];
     }
 
     /// <summary>The format, when only a newer version of this code knows it; null otherwise.</summary>
@@ -68,18 +69,18 @@ internal static class ConfigurationCodec
     /// <exception cref="InvalidDataException">The bytes are not a configuration that this version can read.</exception>
     public static ClusterConfiguration Decode(ReadOnlySpan<byte> bytes)
     {
-        var reader = new FrameReader(bytes);
-        if (reader.Byte() is var format && format is < FormatWithoutStateVersion or > Format)
+        var reader = SpanReader.OfUntrusted(bytes);
+        if (reader.U8() is var format && format is < FormatWithoutStateVersion or > Format)
         {
             throw new InvalidDataException(
                 $"a configuration of format {format}; this version reads {FormatWithoutStateVersion} to {Format}"
             );
         }
 
-        var stateVersion = format == FormatWithoutStateVersion ? 0 : reader.UInt16();
-        var origin = format >= FormatWithOrigin ? unchecked((ulong)reader.Int64()) : 0;
+        var stateVersion = format == FormatWithoutStateVersion ? 0 : reader.U16();
+        var origin = format >= FormatWithOrigin ? reader.U64() : 0;
         var members = new List<ConfiguredMember>();
-        for (var left = reader.UInt16(); left > 0; left--)
+        for (var left = reader.U16(); left > 0; left--)
         {
             var member = ReadMember(ref reader);
             members.Add(format == Format ? member with { AssignedPriority = ReadPriority(ref reader) } : member);
@@ -110,13 +111,13 @@ internal static class ConfigurationCodec
             _ => FormatWithIpAddresses,
         };
 
-    private static ConfiguredMember ReadMember(ref FrameReader reader)
+    private static ConfiguredMember ReadMember(ref SpanReader reader)
     {
-        var role = (MemberRole)reader.Byte();
-        var promotion = (Promotion)reader.Byte();
-        var id = reader.Text();
-        var url = reader.Text();
-        var peer = reader.Text();
+        var role = (MemberRole)reader.U8();
+        var promotion = (Promotion)reader.U8();
+        var id = reader.ShortText();
+        var url = reader.ShortText();
+        var peer = reader.ShortText();
 
         // ReadUrl and ReadPeer return an error message, or null for a valid address.
         if (
@@ -135,25 +136,11 @@ internal static class ConfigurationCodec
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion);
     }
 
-    private static int? ReadPriority(ref FrameReader reader) =>
-        (int)reader.UInt16() switch
+    private static int? ReadPriority(ref SpanReader reader) =>
+        (int)reader.U16() switch
         {
             NoPriority => null,
             <= ConfiguredMember.MaxPriority and var priority => priority,
             var invalid => throw new InvalidDataException($"a configuration with a member of priority {invalid}"),
         };
-
-    private static void Add(List<byte> bytes, int number)
-    {
-        Span<byte> encoded = stackalloc byte[sizeof(ushort)];
-        BinaryPrimitives.WriteUInt16LittleEndian(encoded, checked((ushort)number));
-        bytes.AddRange(encoded);
-    }
-
-    private static void Add(List<byte> bytes, string text)
-    {
-        var encoded = Encoding.UTF8.GetBytes(text);
-        bytes.Add(checked((byte)encoded.Length));
-        bytes.AddRange(encoded);
-    }
 }

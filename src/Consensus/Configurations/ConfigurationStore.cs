@@ -1,8 +1,7 @@
 using System.Buffers.Binary;
-using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
@@ -191,31 +190,25 @@ internal sealed class ConfigurationStore
 
         // Each configuration follows its index, its term and its length, which take 8 + 8 + 4 = 20 bytes.
         var bytes = new byte[HeaderLength + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + ChecksumLength];
-        Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(VersionOffset), Version);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(CountOffset), known.Length);
-        var rest = bytes.AsSpan(HeaderLength);
-        for (var at = 0; at < known.Length; at++)
+        var writer = new SpanWriter(bytes);
+        writer.Bytes(Magic);
+        writer.U32(Version);
+        writer.U32((uint)known.Length);
+        foreach (var (one, payload) in known.Zip(payloads))
         {
-            BinaryPrimitives.WriteInt64LittleEndian(rest, known[at].Index);
-            BinaryPrimitives.WriteInt64LittleEndian(rest[8..], known[at].Term);
-            BinaryPrimitives.WriteInt32LittleEndian(rest[16..], payloads[at].Length);
-            payloads[at].CopyTo(rest[20..]);
-            rest = rest[(20 + payloads[at].Length)..];
+            writer.I64(one.Index);
+            writer.I64(one.Term);
+            writer.LongBytes(payload);
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(
-            rest,
-            XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - ChecksumLength))
-        );
+        SmallFile.WriteChecksum(bytes);
         return bytes;
     }
 
     private static bool IsIntact(ReadOnlySpan<byte> bytes) =>
         bytes.Length >= HeaderLength + ChecksumLength
         && bytes[..VersionOffset].SequenceEqual(Magic)
-        && XxHash3.HashToUInt64(bytes[..^ChecksumLength])
-            == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^ChecksumLength..]);
+        && SmallFile.HasValidChecksum(bytes);
 
     /// <summary>
     /// Says what is in the file that only a newer version of the program writes, so that it is not reported as damage.
@@ -234,14 +227,14 @@ internal sealed class ConfigurationStore
         }
 
         // Stop at the first configuration of a newer format. The rest need not be read.
-        var reader = new FrameReader(bytes[HeaderLength..^ChecksumLength]);
+        var reader = SpanReader.OfUntrusted(bytes[HeaderLength..^ChecksumLength]);
         try
         {
             for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
             {
-                var index = reader.Int64();
-                _ = reader.Int64(); // The term.
-                if (ConfigurationCodec.NewerFormat(reader.Bytes(reader.Length())) is { } newer)
+                var index = reader.I64();
+                _ = reader.I64(); // The term.
+                if (ConfigurationCodec.NewerFormat(reader.LongSlice()) is { } newer)
                 {
                     return $"a configuration of format {newer} at index {index}";
                 }
@@ -265,13 +258,13 @@ internal sealed class ConfigurationStore
 
         try
         {
-            var reader = new FrameReader(bytes[HeaderLength..^ChecksumLength]);
+            var reader = SpanReader.OfUntrusted(bytes[HeaderLength..^ChecksumLength]);
             var known = new List<ConfigurationAt>();
             for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
             {
-                var index = reader.Int64();
-                var term = reader.Int64();
-                known.Add(new ConfigurationAt(index, term, ConfigurationCodec.Decode(reader.Bytes(reader.Length()))));
+                var index = reader.I64();
+                var term = reader.I64();
+                known.Add(new ConfigurationAt(index, term, ConfigurationCodec.Decode(reader.LongSlice())));
             }
 
             return known.Count > 0 && reader.Remaining == 0 ? known.ToArray() : null;

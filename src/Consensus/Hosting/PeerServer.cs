@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
@@ -359,7 +360,7 @@ internal sealed partial class PeerServer(
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
                 // The leader hands over to this node. The body is the leader's term.
-                var rejection = await handler.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token);
+                var rejection = await handler.TakeOverAsync(SpanReader.OfUntrusted(frame.Body.Span).I64(), token);
                 // An empty text means that this node campaigns, as the leader has ordered.
                 return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
 

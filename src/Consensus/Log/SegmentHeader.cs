@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
-using System.IO.Hashing;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
@@ -43,26 +43,19 @@ internal readonly record struct SegmentHeader(
 
     private static ReadOnlySpan<byte> Magic => "RAFTLOG\n"u8;
 
-    /// <summary>
-    /// Writes the header. Its fields, by offset:
-    /// <code>
-    /// 0 magic, 8 format version, 12 RecordsBegin, 16 Sequence, 24 Salt, 32 BaseIndex, 40 BaseTerm, 48 PreviousEnd,
-    /// 56 PreviousSalt, 64 checksum of the 64 bytes before it
-    /// </code>
-    /// </summary>
     public void Write(Span<byte> target)
     {
-        target[..Bytes].Clear();
-        Magic.CopyTo(target);
-        BinaryPrimitives.WriteInt32LittleEndian(target[8..], IsReset ? VersionWithReset : Version);
-        BinaryPrimitives.WriteInt32LittleEndian(target[12..], RecordsBegin);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], Sequence);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[24..], Salt);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], BaseIndex);
-        BinaryPrimitives.WriteInt64LittleEndian(target[40..], BaseTerm);
-        BinaryPrimitives.WriteInt64LittleEndian(target[48..], PreviousEnd);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[56..], PreviousSalt);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[64..], XxHash3.HashToUInt64(target[..64]));
+        var writer = new SpanWriter(target);
+        writer.Bytes(Magic);
+        writer.U32(IsReset ? (uint)VersionWithReset : Version);
+        writer.U32(RecordsBegin);
+        writer.I64(Sequence);
+        writer.U64(Salt);
+        writer.I64(BaseIndex);
+        writer.I64(BaseTerm);
+        writer.I64(PreviousEnd);
+        writer.U64(PreviousSalt);
+        SmallFile.WriteChecksum(target[..Bytes]);
     }
 
     /// <summary>
@@ -74,14 +67,14 @@ internal readonly record struct SegmentHeader(
     {
         var isIntact =
             source.Length >= Bytes
-            && source[..8].SequenceEqual(Magic)
-            && XxHash3.HashToUInt64(source[..64]) == BinaryPrimitives.ReadUInt64LittleEndian(source[64..]);
+            && source.StartsWith(Magic)
+            && SmallFile.HasValidChecksum(source[..Bytes]);
         if (!isIntact)
         {
             return null;
         }
 
-        var version = BinaryPrimitives.ReadInt32LittleEndian(source[8..]);
+        var version = (int)SpanReader.OfUntrusted(source[Magic.Length..]).U32();
         return version > VersionWithReset ? version : null;
     }
 
@@ -96,32 +89,30 @@ internal readonly record struct SegmentHeader(
             return "the file is too short for a header";
         }
 
-        if (!source[..8].SequenceEqual(Magic))
+        if (!source.StartsWith(Magic))
         {
             return "it does not begin as a log segment does";
         }
 
-        if (XxHash3.HashToUInt64(source[..64]) != BinaryPrimitives.ReadUInt64LittleEndian(source[64..]))
+        if (!SmallFile.HasValidChecksum(source[..Bytes]))
         {
             return "the header's checksum does not match";
         }
 
-        var version = BinaryPrimitives.ReadInt32LittleEndian(source[8..]);
-        if (
-            version is not (Version or VersionWithReset)
-            || BinaryPrimitives.ReadInt32LittleEndian(source[12..]) != RecordsBegin
-        )
+        var reader = SpanReader.OfUntrusted(source[Magic.Length..]);
+        var version = (int)reader.U32();
+        if (version is not (Version or VersionWithReset) || reader.U32() != RecordsBegin)
         {
             return $"it has format version {version}, and this program reads versions {Version} and {VersionWithReset}";
         }
 
         header = new SegmentHeader(
-            BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(source[24..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(source[56..]),
+            Sequence: reader.I64(),
+            Salt: reader.U64(),
+            BaseIndex: reader.I64(),
+            BaseTerm: reader.I64(),
+            PreviousEnd: reader.I64(),
+            PreviousSalt: reader.U64(),
             IsReset: version == VersionWithReset
         );
         return null;

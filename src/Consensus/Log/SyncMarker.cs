@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
@@ -46,20 +46,9 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
             return null;
         }
 
-        var isValid =
-            bytes.AsSpan(0, 8).SequenceEqual(Magic)
-            && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
-            && BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8)) == Version;
-        if (!isValid)
-        {
-            return null;
-        }
-
-        return new SyncedUpTo(
-            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
-            BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(24)),
-            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32))
-        );
+        var reader = SpanReader.OfUntrusted(bytes.AsSpan(Magic.Length));
+        var isValid = bytes.AsSpan().StartsWith(Magic) && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes)) && reader.I64() == Version;
+        return isValid ? new SyncedUpTo(reader.I64(), reader.U64(), reader.I64()) : null;
     }
 
     /// <summary>Removes the marker durably, when the log is recreated.</summary>
@@ -91,11 +80,12 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
         }
 
         Span<byte> bytes = stackalloc byte[Bytes];
-        Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], Version);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], segment.Header.Sequence);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes[24..], segment.Salt);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[32..], end);
+        var writer = new SpanWriter(bytes);
+        writer.Bytes(Magic);
+        writer.I64(Version);
+        writer.I64(segment.Header.Sequence);
+        writer.U64(segment.Salt);
+        writer.I64(end);
         SmallFile.WriteChecksum(bytes);
         try
         {

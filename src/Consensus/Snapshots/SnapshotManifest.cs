@@ -1,8 +1,6 @@
-using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
 using RaftCluster.Node.Consensus.Configurations;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -49,26 +47,23 @@ internal sealed record SnapshotManifest(
         // After the fixed part comes each file (its name's length, name and size), and then the configuration (index,
         // term, length and bytes).
         var bytes = new byte[FixedLength + names.Sum(name => 1 + name.Length + 8) + 8 + 8 + 4 + configuration.Length];
-        BinaryPrimitives.WriteUInt128BigEndian(bytes, Id);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(16), Position.Index);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(24), Position.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(32), Position.Revision);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(40), Position.Time);
-        Position.StateHash.Write(bytes.AsSpan(48));
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(64), Files.Length);
-        var rest = bytes.AsSpan(FixedLength);
-        for (var at = 0; at < names.Length; at++)
+        var writer = new SpanWriter(bytes);
+        writer.Hash(Id);
+        writer.I64(Position.Index);
+        writer.I64(Position.Term);
+        writer.I64(Position.Revision);
+        writer.I64(Position.Time);
+        writer.Hash(Position.StateHash);
+        writer.I64(Files.Length);
+        foreach (var (file, name) in Files.Zip(names))
         {
-            rest[0] = (byte)names[at].Length;
-            names[at].CopyTo(rest[1..]);
-            BinaryPrimitives.WriteInt64LittleEndian(rest[(1 + names[at].Length)..], Files[at].Length);
-            rest = rest[(1 + names[at].Length + 8)..];
+            writer.ShortBytes(name);
+            writer.I64(file.Length);
         }
 
-        BinaryPrimitives.WriteInt64LittleEndian(rest, Configuration.Index);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[8..], Configuration.Term);
-        BinaryPrimitives.WriteInt32LittleEndian(rest[16..], configuration.Length);
-        configuration.CopyTo(rest[20..]);
+        writer.I64(Configuration.Index);
+        writer.I64(Configuration.Term);
+        writer.LongBytes(configuration);
         return bytes;
     }
 
@@ -78,14 +73,14 @@ internal sealed record SnapshotManifest(
     /// </exception>
     public static SnapshotManifest Decode(ReadOnlySpan<byte> bytes)
     {
-        var reader = new FrameReader(bytes);
-        var id = reader.UInt128();
-        var index = reader.Int64();
-        var term = reader.Int64();
-        var revision = reader.Int64();
-        var time = reader.Int64();
+        var reader = SpanReader.OfUntrusted(bytes);
+        var id = new UInt128(reader.U64BigEndian(), reader.U64BigEndian());
+        var index = reader.I64();
+        var term = reader.I64();
+        var revision = reader.I64();
+        var time = reader.I64();
         var position = new AppliedPosition(index, term, revision, reader.Hash(), time);
-        var count = reader.Int64();
+        var count = reader.I64();
         // Each file takes at least 10 bytes: the length of its name, one letter, and its size.
         if (index < 1 || term < 1 || count < 1 || count > reader.Remaining / 10)
         {
@@ -98,7 +93,7 @@ internal sealed record SnapshotManifest(
         var remaining = long.MaxValue;
         for (var at = 0; at < count; at++)
         {
-            var file = new SnapshotFile(reader.Text(), reader.Int64());
+            var file = new SnapshotFile(reader.ShortText(), reader.I64());
             if (file.Length < 0 || file.Length > remaining || !IsSafeFileName(file.Name) || !names.Add(file.Name))
             {
                 throw new InvalidDataException($"a snapshot with a file '{file.Name}' of {file.Length} bytes");
@@ -108,9 +103,9 @@ internal sealed record SnapshotManifest(
             files.Add(file);
         }
 
-        var configurationIndex = reader.Int64();
-        var configurationTerm = reader.Int64();
-        var configuration = ConfigurationCodec.Decode(reader.Bytes(reader.Length()));
+        var configurationIndex = reader.I64();
+        var configurationTerm = reader.I64();
+        var configuration = ConfigurationCodec.Decode(reader.LongSlice());
         return reader.Remaining == 0 && configurationIndex >= 0 && configurationIndex <= index
             ? new SnapshotManifest(
                 id,

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
@@ -66,7 +67,7 @@ internal sealed partial class SnapshotReceiver(
     private SnapshotReply Begin(ReadOnlySpan<byte> body)
     {
         // The body is the leader's term, followed by the manifest.
-        var term = new FrameReader(body).Int64();
+        var term = SpanReader.OfUntrusted(body).I64();
         if (term < currentTerm())
         {
             return Reject($"term {term} has ended");
@@ -168,8 +169,8 @@ internal sealed partial class SnapshotReceiver(
 
         static (long Term, UInt128 Id) Read(ReadOnlySpan<byte> body)
         {
-            var reader = new FrameReader(body);
-            return (reader.Int64(), reader.UInt128());
+            var reader = SpanReader.OfUntrusted(body);
+            return (reader.I64(), new UInt128(reader.U64BigEndian(), reader.U64BigEndian()));
         }
     }
 

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
@@ -93,15 +93,14 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         // The layout: magic (8 bytes), version (4), phase (1), index (8), term (8), the folder's length (1) and name,
         // the reason's length (4) and text, checksum (8). Without the two texts, that is 42 bytes.
         var bytes = new byte[8 + 4 + 1 + 8 + 8 + 1 + folder.Length + 4 + reason.Length + 8];
-        Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), Version);
-        bytes[12] = (byte)Phase;
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(13), Index);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(21), Term);
-        bytes[29] = (byte)folder.Length;
-        folder.CopyTo(bytes, 30);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(30 + folder.Length), reason.Length);
-        reason.CopyTo(bytes, 34 + folder.Length);
+        var writer = new SpanWriter(bytes);
+        writer.Bytes(Magic);
+        writer.U32(Version);
+        writer.U8((byte)Phase);
+        writer.I64(Index);
+        writer.I64(Term);
+        writer.ShortBytes(folder);
+        writer.LongBytes(reason);
         SmallFile.WriteChecksum(bytes);
         return bytes;
     }
@@ -120,12 +119,12 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         }
 
         // The fields between the version and the checksum.
-        var reader = new FrameReader(bytes[12..^8]);
-        var phase = (RebuildPhase)reader.Byte();
-        var index = reader.Int64();
-        var term = reader.Int64();
-        var folder = reader.Text();
-        var reason = Encoding.UTF8.GetString(reader.Bytes(reader.Length()));
+        var reader = SpanReader.OfUntrusted(bytes[12..^8]);
+        var phase = (RebuildPhase)reader.U8();
+        var index = reader.I64();
+        var term = reader.I64();
+        var folder = reader.ShortText();
+        var reason = Encoding.UTF8.GetString(reader.LongSlice());
         return new StorePointer(folder, index, term, phase, reason);
     }
 }

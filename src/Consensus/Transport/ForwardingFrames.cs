@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.IO.Hashing;
 using System.Text;
 using RaftCluster.StateMachine;
 
@@ -19,8 +17,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// </remarks>
 internal static class ForwardingFrames
 {
-    private const int ChecksumLength = sizeof(ulong);
-    private const int ProposeHeadLength = ChecksumLength + sizeof(int);
+    private const int ProposeHeadLength = Frame.ChecksumLength + sizeof(int);
     private const int BatchHeadLength = sizeof(long) + sizeof(int);
 
     /// <summary>
@@ -60,24 +57,20 @@ internal static class ForwardingFrames
     /// <summary>Writes the frame for some batches.</summary>
     public static void WritePropose(Span<byte> frame, IReadOnlyList<ProposalBatch> batches)
     {
-        Frame.WriteHead(frame, FrameKind.Propose, frame.Length - Frame.HeadLength);
-        var body = frame[Frame.HeadLength..];
-        BinaryPrimitives.WriteInt32LittleEndian(body[ChecksumLength..], batches.Count);
-        var rest = body[ProposeHeadLength..];
+        var body = Frame.WriteHead(frame, FrameKind.Propose);
+        _ = body.Take(Frame.ChecksumLength);
+        body.U32((uint)batches.Count);
         foreach (var batch in batches)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(rest, (long)batch.Wait.TotalMilliseconds);
-            BinaryPrimitives.WriteInt32LittleEndian(rest[sizeof(long)..], batch.Transactions.Count);
-            rest = rest[BatchHeadLength..];
+            body.I64((long)batch.Wait.TotalMilliseconds);
+            body.U32((uint)batch.Transactions.Count);
             foreach (var transaction in batch.Transactions)
             {
-                BinaryPrimitives.WriteInt32LittleEndian(rest, transaction.Length);
-                transaction.Span.CopyTo(rest[sizeof(int)..]);
-                rest = rest[(sizeof(int) + transaction.Length)..];
+                body.LongBytes(transaction.Span);
             }
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[ChecksumLength..]));
+        Frame.WriteChecksum(frame);
     }
 
     /// <summary>
@@ -86,23 +79,16 @@ internal static class ForwardingFrames
     /// <exception cref="InvalidDataException">The frame was corrupted in transit, or is invalid.</exception>
     public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[ChecksumLength..]))
-        {
-            // Every node would apply a corrupt transaction, and every node would stop because of it.
-            throw new InvalidDataException("proposals were changed on their way");
-        }
-
+        // Every node would apply a corrupt transaction, and every node would stop because of it.
+        var reader = Frame.ReadChecked(body.Span, "proposals were changed on their way");
         var batches = new ProposalBatch[reader.Count(minItemBytes: BatchHeadLength)];
         for (var at = 0; at < batches.Length; at++)
         {
-            var wait = TimeSpan.FromMilliseconds(reader.Int64());
+            var wait = TimeSpan.FromMilliseconds(reader.I64());
             var transactions = new ReadOnlyMemory<byte>[reader.Count(minItemBytes: sizeof(int))];
             for (var i = 0; i < transactions.Length; i++)
             {
-                var length = reader.Length();
-                transactions[i] = body.Slice(reader.Position, length);
-                reader.Skip(length);
+                transactions[i] = reader.LongSliceOf(body);
             }
 
             batches[at] = new ProposalBatch(transactions, wait);
@@ -143,7 +129,7 @@ internal static class ForwardingFrames
         }
 
         var bytes = frame.ToArray();
-        Frame.WriteHead(bytes, FrameKind.ProposeReply, bytes.Length - Frame.HeadLength);
+        _ = Frame.WriteHead(bytes, FrameKind.ProposeReply);
         return bytes;
     }
 
@@ -152,7 +138,7 @@ internal static class ForwardingFrames
     /// </summary>
     public static Proposal[]?[] ReadProposeReply(ReadOnlyMemory<byte> body, IReadOnlyList<ProposalBatch> batches)
     {
-        var reader = new FrameReader(body.Span);
+        var reader = SpanReader.OfUntrusted(body.Span);
         var responses = new Proposal[]?[batches.Count];
         for (var at = 0; at < responses.Length; at++)
         {
@@ -176,7 +162,7 @@ internal static class ForwardingFrames
             responses[at] = batch;
         }
 
-        var leader = reader.Remaining > 0 ? new LeaderMark(reader.Int64(), reader.Int64()) : null;
+        var leader = reader.Remaining > 0 ? new LeaderMark(reader.I64(), reader.I64()) : null;
         foreach (var batch in responses)
         {
             foreach (var response in batch ?? [])
@@ -238,22 +224,22 @@ internal static class ForwardingFrames
         writer.Write(bytes);
     }
 
-    private static Proposal Read(ref FrameReader reader)
+    private static Proposal Read(ref SpanReader reader)
     {
-        var response = (Response)reader.Byte();
+        var response = (Response)reader.U8();
         if (response is Response.Done or Response.Replayed or Response.KeyReused)
         {
-            var index = reader.Int64();
-            var term = reader.Int64();
+            var index = reader.I64();
+            var term = reader.I64();
             return new Proposal.Done(
                 response switch
                 {
                     Response.Replayed => new Outcome.Replayed(
-                        reader.Int64(),
-                        OutcomeCodec.Decode(reader.Bytes(reader.Length()))
+                        reader.I64(),
+                        OutcomeCodec.Decode(reader.LongSlice())
                     ),
-                    Response.KeyReused => new Outcome.KeyReused(reader.Int64()),
-                    _ => OutcomeCodec.Decode(reader.Bytes(reader.Length())),
+                    Response.KeyReused => new Outcome.KeyReused(reader.I64()),
+                    _ => OutcomeCodec.Decode(reader.LongSlice()),
                 },
                 index,
                 term
@@ -264,8 +250,8 @@ internal static class ForwardingFrames
         {
             Response.NotLeader => new Proposal.NotLeader(),
             Response.Overloaded => new Proposal.Overloaded(),
-            Response.TooNew => new Proposal.TooNew((int)reader.UInt32(), (int)reader.UInt32()),
-            Response.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.Bytes(reader.Length()))),
+            Response.TooNew => new Proposal.TooNew((int)reader.U32(), (int)reader.U32()),
+            Response.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.LongSlice())),
             _ => throw new InvalidDataException($"there is no response {(byte)response} to a proposal"),
         };
     }

@@ -1,14 +1,15 @@
-using System.Buffers.Binary;
-using System.Text;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
 // Frame encodes and decodes the messages between nodes. This part has the handshake: the caller sends a hello, and the
 // other node responds with a welcome. Newer releases append fields to both, and a reader skips what it does not know.
-// From the main part: Head allocates a frame with its length and kind, and Numbers builds one of 64-bit numbers.
 internal static partial class Frame
 {
     private const uint Magic = 0x31504352; // "RCP1"
+
+    // More than two names of 255 bytes and all numbers need.
+    private const int MaxHelloLength = 1024;
 
     /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>
     /// <param name="Protocols">The protocols that the caller speaks.</param>
@@ -58,54 +59,45 @@ internal static partial class Frame
 
     public static byte[] Hello(in HelloBody hello)
     {
-        var from = Encoding.UTF8.GetBytes(hello.From);
-        var to = Encoding.UTF8.GetBytes(hello.To);
-        var trailer = TrailerOf(hello.Lineage, hello.Testimony);
-
-        // The layout: magic (4 bytes), newest protocol (2), cluster id (8), channel (1), clock (8), both names with
-        // their lengths (1 each), configuration (8), oldest protocol (2), state version (2), lineage (24), trailer.
-        var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 24 + (8 * trailer.Length);
-        var frame = Head(FrameKind.Hello, length, out var body);
-        BinaryPrimitives.WriteUInt32LittleEndian(body, Magic);
-        BinaryPrimitives.WriteUInt16LittleEndian(body[4..], hello.Protocols.Highest);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[6..], hello.ClusterId);
-        body[14] = (byte)hello.Channel;
-        BinaryPrimitives.WriteInt64LittleEndian(body[15..], hello.Clock);
-        body[23] = (byte)from.Length;
-        from.CopyTo(body[24..]);
-        body[24 + from.Length] = (byte)to.Length;
-        to.CopyTo(body[(25 + from.Length)..]);
-        var rest = body[(25 + from.Length + to.Length)..];
-        BinaryPrimitives.WriteInt64LittleEndian(rest, hello.Configuration);
-        BinaryPrimitives.WriteUInt16LittleEndian(rest[8..], hello.Protocols.Lowest);
-        BinaryPrimitives.WriteUInt16LittleEndian(rest[10..], checked((ushort)hello.StateVersion));
-        BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.FirstWriteTime);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.LastWriteTime);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.EntriesBeforeFirstWrite);
-        for (var at = 0; at < trailer.Length; at++)
+        Span<byte> bytes = stackalloc byte[MaxHelloLength];
+        var body = new SpanWriter(bytes);
+        body.U32(Magic);
+        body.U16(hello.Protocols.Highest);
+        body.U64(hello.ClusterId);
+        body.U8((byte)hello.Channel);
+        body.I64(hello.Clock);
+        body.ShortText(hello.From);
+        body.ShortText(hello.To);
+        body.I64(hello.Configuration);
+        body.U16(hello.Protocols.Lowest);
+        body.U16(checked((ushort)hello.StateVersion));
+        body.I64(hello.Lineage.FirstWriteTime);
+        body.I64(hello.Lineage.LastWriteTime);
+        body.I64(hello.Lineage.EntriesBeforeFirstWrite);
+        foreach (var number in TrailerOf(hello.Lineage, hello.Testimony))
         {
-            BinaryPrimitives.WriteInt64LittleEndian(rest[(36 + (8 * at))..], trailer[at]);
+            body.I64(number);
         }
 
-        return frame;
+        return Of(FrameKind.Hello, bytes[..body.Offset]);
     }
 
     public static HelloBody ReadHello(ReadOnlySpan<byte> body)
     {
-        var reader = new FrameReader(body);
-        if (reader.UInt32() != Magic)
+        var reader = SpanReader.OfUntrusted(body);
+        if (reader.U32() != Magic)
         {
             throw new InvalidDataException("the caller is not a node of this product");
         }
 
-        var highest = reader.UInt16();
+        var highest = reader.U16();
         var hello = new HelloBody(
             new ProtocolRange(highest, highest),
-            ClusterId: reader.UInt64(),
-            Channel: (PeerChannel)reader.Byte(),
-            Clock: reader.Int64(),
-            From: reader.Text(),
-            To: reader.Text(),
+            ClusterId: reader.U64(),
+            Channel: (PeerChannel)reader.U8(),
+            Clock: reader.I64(),
+            From: reader.ShortText(),
+            To: reader.ShortText(),
             Configuration: 0,
             StateVersion: 0
         );
@@ -119,9 +111,9 @@ internal static partial class Frame
 
         hello = hello with
         {
-            Configuration = reader.Int64(),
-            Protocols = new ProtocolRange(reader.UInt16(), highest),
-            StateVersion = reader.UInt16(),
+            Configuration = reader.I64(),
+            Protocols = new ProtocolRange(reader.U16(), highest),
+            StateVersion = reader.U16(),
             Lineage = ReadLineage(ref reader),
         };
         var (historyId, testimony) = ReadTrailer(ref reader);
@@ -145,22 +137,22 @@ internal static partial class Frame
 
     public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
     {
-        var reader = new FrameReader(body);
+        var reader = SpanReader.OfUntrusted(body);
         var welcome = new WelcomeBody(
-            Clock: reader.Int64(),
-            Protocol: checked((ushort)reader.Int64()),
-            StateVersion: checked((int)reader.Int64()),
+            Clock: reader.I64(),
+            Protocol: checked((ushort)reader.I64()),
+            StateVersion: checked((int)reader.I64()),
             Lineage: ReadLineage(ref reader),
             // An older node's welcome ends before this field.
-            Time: reader.Remaining > 0 ? reader.Int64() : 0
+            Time: reader.Remaining > 0 ? reader.I64() : 0
         );
         var (historyId, testimony) = ReadTrailer(ref reader);
         return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
     }
 
     /// <summary>Reads the lineage's three numbers. Protocols up to 7 send none, which gives an empty lineage.</summary>
-    private static Lineage ReadLineage(ref FrameReader reader) =>
-        reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
+    private static Lineage ReadLineage(ref SpanReader reader) =>
+        reader.Remaining >= 3 * sizeof(long) ? new Lineage(reader.I64(), reader.I64(), reader.I64()) : default;
 
     /// <summary>
     /// The optional end of both frames: the history's id and the testimony; empty if neither is known. Nodes before
@@ -178,15 +170,15 @@ internal static partial class Frame
                 testimony.Seen.Index,
             ];
 
-    private static (ulong HistoryId, Testimony Testimony) ReadTrailer(ref FrameReader reader)
+    private static (ulong HistoryId, Testimony Testimony) ReadTrailer(ref SpanReader reader)
     {
         if (reader.Remaining < 5 * sizeof(long))
         {
             return default;
         }
 
-        var historyId = unchecked((ulong)reader.Int64());
-        var committed = new LogMark(reader.Int64(), reader.Int64());
-        return (historyId, new Testimony(committed, Seen: new LogMark(reader.Int64(), reader.Int64())));
+        var historyId = reader.U64();
+        var committed = new LogMark(reader.I64(), reader.I64());
+        return (historyId, new Testimony(committed, Seen: new LogMark(reader.I64(), reader.I64())));
     }
 }

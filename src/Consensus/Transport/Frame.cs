@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
@@ -80,6 +81,8 @@ internal static partial class Frame
     /// <summary>The length of a frame's head: its length and its kind.</summary>
     public const int HeadLength = 5;
 
+    public const int ChecksumLength = sizeof(ulong);
+
     /// <summary>The bytes of one entry before its payload: its term, its kind and the payload's length.</summary>
     public const int EntryHeadLength = 8 + 1 + 4;
 
@@ -96,36 +99,30 @@ internal static partial class Frame
     {
         var text = Encoding.UTF8.GetBytes(message);
         var frame = Head(FrameKind.Removed, 8 + text.Length, out var body);
-        BinaryPrimitives.WriteInt64LittleEndian(body, index);
-        text.CopyTo(body[8..]);
+        body.I64(index);
+        body.Bytes(text);
         return frame;
     }
 
     /// <summary>Reads what <see cref="Removed"/> wrote.</summary>
     public static (long Index, string Message) ReadRemoved(ReadOnlySpan<byte> body)
     {
-        var reader = new FrameReader(body);
-        return (reader.Int64(), Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
+        var reader = SpanReader.OfUntrusted(body);
+        return (reader.I64(), Encoding.UTF8.GetString(reader.Rest()));
     }
 
     /// <summary>Builds a frame whose body is a UTF-8 text.</summary>
-    public static byte[] Text(FrameKind kind, string message)
-    {
-        var text = Encoding.UTF8.GetBytes(message);
-        var frame = Head(kind, text.Length, out var body);
-        text.CopyTo(body);
-        return frame;
-    }
+    public static byte[] Text(FrameKind kind, string message) => Of(kind, Encoding.UTF8.GetBytes(message));
 
     public static byte[] Vote(in VoteRequest vote) =>
         Numbers(FrameKind.Vote, (long)vote.Kind, vote.Term, vote.LastIndex, vote.LastTerm);
 
     public static VoteRequest ReadVote(ReadOnlySpan<byte> body)
     {
-        var reader = new FrameReader(body);
-        var kind = reader.Int64();
+        var reader = SpanReader.OfUntrusted(body);
+        var kind = reader.I64();
         return kind is >= 0 and <= (long)VoteKind.HandedOver
-            ? new VoteRequest((VoteKind)kind, reader.Int64(), reader.Int64(), reader.Int64())
+            ? new VoteRequest((VoteKind)kind, reader.I64(), reader.I64(), reader.I64())
             : throw new InvalidDataException($"there is no vote of kind {kind}");
     }
 
@@ -162,8 +159,8 @@ internal static partial class Frame
     /// </summary>
     public static AppendReply ReadAppendReply(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        var reply = new AppendReply(reader.Int64(), reader.Int64(), (byte)reader.Int64());
+        var reader = SpanReader.OfUntrusted(body.Span);
+        var reply = new AppendReply(reader.I64(), reader.I64(), (byte)reader.I64());
         if (reader.Remaining == 0)
         {
             return reply;
@@ -171,11 +168,11 @@ internal static partial class Frame
 
         return reply with
         {
-            Free = reader.Int64(),
-            IsLow = reader.Int64() != 0,
-            Clock = reader.Remaining > 0 ? reader.Int64() : 0,
-            Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
-            CannotConnectToLeader = reader.Remaining > 0 && reader.Int64() != 0,
+            Free = reader.I64(),
+            IsLow = reader.I64() != 0,
+            Clock = reader.Remaining > 0 ? reader.I64() : 0,
+            Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.I64() : RecoveryStage.Done,
+            CannotConnectToLeader = reader.Remaining > 0 && reader.I64() != 0,
         };
     }
 
@@ -183,9 +180,9 @@ internal static partial class Frame
     public static byte[] Numbers(FrameKind kind, params ReadOnlySpan<long> numbers)
     {
         var frame = Head(kind, 8 * numbers.Length, out var body);
-        for (var at = 0; at < numbers.Length; at++)
+        foreach (var number in numbers)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(body[(8 * at)..], numbers[at]);
+            body.I64(number);
         }
 
         return frame;
@@ -206,24 +203,20 @@ internal static partial class Frame
     /// <summary>Writes the frame for a request with entries.</summary>
     public static void WriteAppend(Span<byte> frame, in AppendRequest append)
     {
-        WriteHead(frame, FrameKind.Append, frame.Length - HeadLength);
-        var body = frame[HeadLength..];
-        BinaryPrimitives.WriteInt64LittleEndian(body, append.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(body[8..], append.PreviousIndex);
-        BinaryPrimitives.WriteInt64LittleEndian(body[16..], append.PreviousTerm);
-        BinaryPrimitives.WriteInt64LittleEndian(body[24..], append.Committed);
-        BinaryPrimitives.WriteInt64LittleEndian(body[32..], append.State.Index);
-        append.State.Hash.Write(body[40..]);
-        BinaryPrimitives.WriteInt64LittleEndian(body[56..], append.Entries.Count);
-        body = body[AppendHeadLength..];
+        var body = WriteHead(frame, FrameKind.Append);
+        body.I64(append.Term);
+        body.I64(append.PreviousIndex);
+        body.I64(append.PreviousTerm);
+        body.I64(append.Committed);
+        body.I64(append.State.Index);
+        body.Hash(append.State.Hash);
+        body.I64(append.Entries.Count);
         for (var at = 0; at < append.Entries.Count; at++)
         {
             var entry = append.Entries[at];
-            BinaryPrimitives.WriteInt64LittleEndian(body, entry.Term);
-            body[8] = (byte)entry.Kind;
-            BinaryPrimitives.WriteInt32LittleEndian(body[9..], entry.Payload.Length);
-            entry.Payload.Span.CopyTo(body[EntryHeadLength..]);
-            body = body[(EntryHeadLength + entry.Payload.Length)..];
+            body.I64(entry.Term);
+            body.U8((byte)entry.Kind);
+            body.LongBytes(entry.Payload.Span);
         }
     }
 
@@ -232,13 +225,13 @@ internal static partial class Frame
     /// </summary>
     public static (AppendRequest Request, LogEntry[] Entries) ReadAppend(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        var term = reader.Int64();
-        var previousIndex = reader.Int64();
-        var previousTerm = reader.Int64();
-        var committed = reader.Int64();
-        var state = new StateAt(reader.Int64(), reader.Hash());
-        var count = reader.Int64();
+        var reader = SpanReader.OfUntrusted(body.Span);
+        var term = reader.I64();
+        var previousIndex = reader.I64();
+        var previousTerm = reader.I64();
+        var committed = reader.I64();
+        var state = new StateAt(reader.I64(), reader.Hash());
+        var count = reader.I64();
         if (count < 0 || count > reader.Remaining / EntryHeadLength)
         {
             throw new InvalidDataException($"a frame of {body.Length} bytes can't hold {count} entries");
@@ -247,11 +240,9 @@ internal static partial class Frame
         var entries = count == 0 ? [] : new LogEntry[count];
         for (var at = 0; at < entries.Length; at++)
         {
-            var entryTerm = reader.Int64();
-            var kind = (LogEntryKind)reader.Byte();
-            var length = reader.Length();
-            entries[at] = new LogEntry(previousIndex + 1 + at, entryTerm, kind, body.Slice(reader.Position, length));
-            reader.Skip(length);
+            var entryTerm = reader.I64();
+            var kind = (LogEntryKind)reader.U8();
+            entries[at] = new LogEntry(previousIndex + 1 + at, entryTerm, kind, reader.LongSliceOf(body));
         }
 
         return (new AppendRequest(term, previousIndex, previousTerm, committed, state, entries), entries);
@@ -261,8 +252,8 @@ internal static partial class Frame
     public static byte[] SnapshotBegin(long term, ReadOnlySpan<byte> manifest)
     {
         var frame = Head(FrameKind.SnapshotBegin, 8 + manifest.Length, out var body);
-        BinaryPrimitives.WriteInt64LittleEndian(body, term);
-        manifest.CopyTo(body[8..]);
+        body.I64(term);
+        body.Bytes(manifest);
         return frame;
     }
 
@@ -271,36 +262,31 @@ internal static partial class Frame
     /// <param name="bytes">The part of the frame that the caller fills before it calls <see cref="SealChunk"/>.</param>
     public static byte[] ChunkFor(int length, out Span<byte> bytes)
     {
-        var frame = Head(FrameKind.SnapshotChunk, ChunkHeadLength + length, out var body);
-        bytes = body[ChunkHeadLength..];
+        var frame = Head(FrameKind.SnapshotChunk, ChunkHeadLength + length, out _);
+        bytes = frame.AsSpan(HeadLength + ChunkHeadLength);
         return frame;
     }
 
     /// <summary>Writes a chunk's head, with a checksum over the rest of it and the bytes.</summary>
     public static void SealChunk(Span<byte> frame, long term, UInt128 id, int file, long offset)
     {
-        var body = frame[HeadLength..];
-        BinaryPrimitives.WriteInt64LittleEndian(body[8..], term);
-        BinaryPrimitives.WriteUInt128BigEndian(body[16..], id);
-        BinaryPrimitives.WriteInt64LittleEndian(body[32..], file);
-        BinaryPrimitives.WriteInt64LittleEndian(body[40..], offset);
-        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
+        var head = new SpanWriter(frame[(HeadLength + ChecksumLength)..]);
+        head.I64(term);
+        head.Hash(id);
+        head.I64(file);
+        head.I64(offset);
+        WriteChecksum(frame);
     }
 
     /// <summary>Reads a chunk; its bytes are a slice of <paramref name="body"/>.</summary>
     public static SnapshotChunk ReadChunk(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[8..]))
-        {
-            throw new InvalidDataException("a snapshot's chunk was changed on its way");
-        }
-
+        var reader = ReadChecked(body.Span, "a snapshot's chunk was changed on its way");
         return new SnapshotChunk(
-            reader.Int64(),
-            reader.UInt128(),
-            (int)reader.Int64(),
-            reader.Int64(),
+            reader.I64(),
+            new UInt128(reader.U64BigEndian(), reader.U64BigEndian()),
+            (int)reader.I64(),
+            reader.I64(),
             body[ChunkHeadLength..]
         );
     }
@@ -309,8 +295,8 @@ internal static partial class Frame
     public static byte[] SnapshotInstall(long term, UInt128 id)
     {
         var frame = Head(FrameKind.SnapshotInstall, 8 + 16, out var body);
-        BinaryPrimitives.WriteInt64LittleEndian(body, term);
-        BinaryPrimitives.WriteUInt128BigEndian(body[8..], id);
+        body.I64(term);
+        body.Hash(id);
         return frame;
     }
 
@@ -318,32 +304,38 @@ internal static partial class Frame
     {
         var reason = Encoding.UTF8.GetBytes(reply.Reason);
         var frame = Head(FrameKind.SnapshotReply, (4 * 8) + reason.Length, out var body);
-        BinaryPrimitives.WriteInt64LittleEndian(body, reply.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(body[8..], (long)reply.Response);
-        BinaryPrimitives.WriteInt64LittleEndian(body[16..], reply.File);
-        BinaryPrimitives.WriteInt64LittleEndian(body[24..], reply.Offset);
-        reason.CopyTo(body[32..]);
+        body.I64(reply.Term);
+        body.I64((long)reply.Response);
+        body.I64(reply.File);
+        body.I64(reply.Offset);
+        body.Bytes(reason);
         return frame;
     }
 
     public static SnapshotReply ReadSnapshotReply(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
+        var reader = SpanReader.OfUntrusted(body.Span);
         return new SnapshotReply(
-            reader.Int64(),
-            (SnapshotResponse)reader.Int64(),
-            (int)reader.Int64(),
-            reader.Int64(),
-            Encoding.UTF8.GetString(reader.Bytes(reader.Remaining))
+            reader.I64(),
+            (SnapshotResponse)reader.I64(),
+            (int)reader.I64(),
+            reader.I64(),
+            Encoding.UTF8.GetString(reader.Rest())
         );
     }
 
     /// <summary>Allocates a frame and writes its head. The caller fills the body.</summary>
-    private static byte[] Head(FrameKind kind, int bodyLength, out Span<byte> body)
+    private static byte[] Head(FrameKind kind, int bodyLength, out SpanWriter body)
     {
         var frame = new byte[HeadLength + bodyLength];
-        WriteHead(frame, kind, bodyLength);
-        body = frame.AsSpan(HeadLength);
+        body = WriteHead(frame, kind);
+        return frame;
+    }
+
+    private static byte[] Of(FrameKind kind, ReadOnlySpan<byte> content)
+    {
+        var frame = Head(kind, content.Length, out var body);
+        body.Bytes(content);
         return frame;
     }
 
@@ -358,10 +350,26 @@ internal static partial class Frame
             : throw new InvalidDataException($"a frame of {length} bytes, of at most {MaximumLength}");
     }
 
-    public static void WriteHead(Span<byte> frame, FrameKind kind, int bodyLength)
+    /// <summary>Writes the head of a frame that fills the span, and returns the writer of its body.</summary>
+    public static SpanWriter WriteHead(Span<byte> frame, FrameKind kind)
     {
-        // The length includes the byte of the kind.
-        BinaryPrimitives.WriteInt32LittleEndian(frame, bodyLength + 1);
-        frame[4] = (byte)kind;
+        var writer = new SpanWriter(frame);
+        writer.U32((uint)(frame.Length - sizeof(uint)));
+        writer.U8((byte)kind);
+        return writer;
+    }
+
+    /// <summary>Fills the first bytes of a frame's body with the checksum of the rest.</summary>
+    public static void WriteChecksum(Span<byte> frame) =>
+        new SpanWriter(frame[HeadLength..]).U64(XxHash3.HashToUInt64(frame[(HeadLength + ChecksumLength)..]));
+
+    /// <summary>Checks what <see cref="WriteChecksum"/> wrote, and returns a reader of the rest.</summary>
+    /// <param name="mismatch">The message of the <see cref="InvalidDataException"/> for a wrong checksum.</param>
+    public static SpanReader ReadChecked(ReadOnlySpan<byte> body, string mismatch)
+    {
+        var reader = SpanReader.OfUntrusted(body);
+        return reader.U64() == XxHash3.HashToUInt64(body[ChecksumLength..])
+            ? reader
+            : throw new InvalidDataException(mismatch);
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
@@ -251,8 +252,8 @@ internal sealed class PeerLink : IPeerLink
 
     private static VoteReply ReadVoteReply(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        return new VoteReply(Term: reader.Int64(), Response: (byte)reader.Int64());
+        var reader = SpanReader.OfUntrusted(body.Span);
+        return new VoteReply(Term: reader.I64(), Response: (byte)reader.I64());
     }
 
     private static string? ReadTakeOverReply(ReadOnlyMemory<byte> body) =>
@@ -265,9 +266,9 @@ internal sealed class PeerLink : IPeerLink
     /// </summary>
     private static (ReadIndexReply? ReadIndex, long Clock, long Time) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
-        var reader = new FrameReader(body.Span);
-        var readIndex = new ReadIndexReply(Index: reader.Int64(), LastIndex: reader.Int64());
-        var clock = reader.Remaining > 0 ? reader.Int64() : 0;
-        return (readIndex.Index > 0 ? readIndex : null, clock, reader.Remaining > 0 ? reader.Int64() : 0);
+        var reader = SpanReader.OfUntrusted(body.Span);
+        var readIndex = new ReadIndexReply(Index: reader.I64(), LastIndex: reader.I64());
+        var clock = reader.Remaining > 0 ? reader.I64() : 0;
+        return (readIndex.Index > 0 ? readIndex : null, clock, reader.Remaining > 0 ? reader.I64() : 0);
     }
 }

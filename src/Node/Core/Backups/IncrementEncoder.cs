@@ -1,6 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
-using System.Text;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
 
@@ -33,6 +31,9 @@ internal sealed class IncrementEncoder
     public const byte NoOutcome = 4;
     public const byte Progress = 5;
 
+    // More than a record's numbers, its table's name and its content type need.
+    private const int MaxOverhead = 1024;
+
     private readonly ArrayBufferWriter<byte> _buffer = new();
 
     // How many bytes at the buffer's start were already taken as pieces.
@@ -48,83 +49,86 @@ internal sealed class IncrementEncoder
     /// <summary>Adds a transaction, before its changes.</summary>
     public void Add(in RecordedTransaction transaction, long changes)
     {
-        DiscardTaken();
-        WriteByte(Transaction);
-        WriteInt64(transaction.Revision);
-        WriteInt64(transaction.Term);
-        WriteInt64(transaction.Index);
-        WriteInt64(transaction.Time);
-        WriteUInt32(changes);
+        var record = Begin(Transaction, contentLength: 0);
+        record.I64(transaction.Revision);
+        record.I64(transaction.Term);
+        record.I64(transaction.Index);
+        record.I64(transaction.Time);
+        record.U32(checked((uint)changes));
+        _buffer.Advance(record.Offset);
     }
 
     /// <summary>Adds a change of the transaction.</summary>
-    /// <param name="operation">What it did.</param>
     /// <param name="after">The row afterwards; null when it was removed.</param>
     public void Add(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, Row? after)
     {
-        DiscardTaken();
-        WriteByte((byte)operation);
-        WriteByte((byte)table.Length);
-        _buffer.Write(table);
-        WriteKey(key);
+        var record = Begin((byte)operation, key.Length + (after?.Value.Length ?? 0));
+        record.ShortBytes(table);
+        record.Key(key);
         if (after is { } row)
         {
-            var contentType = Encoding.UTF8.GetBytes(row.ContentType ?? "");
-            WriteInt64(row.Created);
-            WriteInt64(row.Version);
-            WriteInt64(row.Lease);
-            WriteByte((byte)contentType.Length);
-            _buffer.Write(contentType);
-            WriteUInt32(row.Value.Length);
-            _buffer.Write(row.Value.Span);
+            record.I64(row.Created);
+            record.I64(row.Version);
+            record.I64(row.Lease);
+            record.ShortText(row.ContentType ?? "");
+            record.LongBytes(row.Value.Span);
         }
+
+        _buffer.Advance(record.Offset);
     }
 
     /// <summary>Adds the clearing of a range.</summary>
     public void Add(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, TableSize size)
     {
-        DiscardTaken();
-        WriteByte((byte)ChangeOperation.Clear);
-        WriteByte((byte)table.Length);
-        _buffer.Write(table);
-        WriteKey(start);
-        WriteKey(end);
-        WriteInt64(size.Rows);
-        WriteInt64(size.Bytes);
+        var record = Begin((byte)ChangeOperation.Clear, start.Length + end.Length);
+        record.ShortBytes(table);
+        record.Key(start);
+        record.Key(end);
+        record.I64(size.Rows);
+        record.I64(size.Bytes);
+        _buffer.Advance(record.Offset);
     }
 
     /// <summary>Adds an outcome that is stored under an idempotency key.</summary>
     public void Add(in StoredOutcomeRecord outcome)
     {
-        DiscardTaken();
-        WriteByte(Outcome);
-        WriteInt64(outcome.Time);
-        WriteKey(outcome.Key.Span);
-        WriteUInt32(outcome.Record.Length);
-        _buffer.Write(outcome.Record.Span);
+        var record = Begin(Outcome, outcome.Key.Length + outcome.Record.Length);
+        record.I64(outcome.Time);
+        record.Key(outcome.Key.Span);
+        record.LongBytes(outcome.Record.Span);
+        _buffer.Advance(record.Offset);
     }
 
     /// <summary>Adds one part of a subscription's progress.</summary>
-    public void Add(ReadOnlySpan<byte> name, ProgressPart part, ReadOnlySpan<byte> record)
+    public void Add(ReadOnlySpan<byte> name, ProgressPart part, ReadOnlySpan<byte> progress)
     {
-        DiscardTaken();
-        WriteByte(Progress);
-        WriteByte((byte)part);
-        WriteKey(name);
-        WriteUInt32(record.Length);
-        _buffer.Write(record);
+        var record = Begin(Progress, name.Length + progress.Length);
+        record.U8((byte)part);
+        record.Key(name);
+        record.LongBytes(progress);
+        _buffer.Advance(record.Offset);
     }
 
     /// <summary>Ends the content with the oldest outcome that is still stored.</summary>
     public void End(StoredOutcomeRecord? first)
     {
-        DiscardTaken();
-        WriteByte(first is null ? NoOutcome : FirstOutcome);
+        var record = Begin(first is null ? NoOutcome : FirstOutcome, first?.Key.Length ?? 0);
         if (first is { } oldest)
         {
-            WriteInt64(oldest.Time);
-            WriteKey(oldest.Key.Span);
+            record.I64(oldest.Time);
+            record.Key(oldest.Key.Span);
         }
+
+        _buffer.Advance(record.Offset);
+    }
+
+    /// <param name="contentLength">The length of the record's keys and values.</param>
+    private SpanWriter Begin(byte kind, int contentLength)
+    {
+        DiscardTaken();
+        var record = new SpanWriter(_buffer.GetSpan(MaxOverhead + contentLength));
+        record.U8(kind);
+        return record;
     }
 
     private bool TryTake(int length, out ReadOnlyMemory<byte> piece)
@@ -152,38 +156,5 @@ internal sealed class IncrementEncoder
         _buffer.ResetWrittenCount();
         _buffer.Write(rest);
         _taken = 0;
-    }
-
-    private void WriteKey(ReadOnlySpan<byte> key)
-    {
-        BinaryPrimitives.WriteUInt16LittleEndian(
-            _buffer.GetSpan(sizeof(ushort)),
-            (ushort)Math.Min(key.Length, ushort.MaxValue)
-        );
-        _buffer.Advance(sizeof(ushort));
-        if (key.Length >= ushort.MaxValue)
-        {
-            WriteUInt32(key.Length);
-        }
-
-        _buffer.Write(key);
-    }
-
-    private void WriteByte(byte value)
-    {
-        _buffer.GetSpan(1)[0] = value;
-        _buffer.Advance(1);
-    }
-
-    private void WriteUInt32(long value)
-    {
-        BinaryPrimitives.WriteUInt32LittleEndian(_buffer.GetSpan(sizeof(uint)), checked((uint)value));
-        _buffer.Advance(sizeof(uint));
-    }
-
-    private void WriteInt64(long value)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(_buffer.GetSpan(sizeof(long)), value);
-        _buffer.Advance(sizeof(long));
     }
 }

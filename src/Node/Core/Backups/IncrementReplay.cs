@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
@@ -23,6 +22,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     // The content comes in pieces, and a record may continue in the next one.
     private byte[] _piece = [];
     private int _offsetInPiece;
+    private readonly byte[] _number = new byte[sizeof(long)];
 
     /// <summary>
     /// Whether the store already has later log entries than the increment. Some entries make no revision, so another
@@ -204,35 +204,21 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private BackupException Malformed(string what) =>
         source.DamageError(source.Offset, $"before it an increment holds {what}");
 
-    private byte ReadByte()
-    {
-        Span<byte> bytes = stackalloc byte[1];
-        Fill(bytes);
-        return bytes[0];
-    }
+    private byte ReadByte() => Next(sizeof(byte)).U8();
 
-    private byte[] ReadKey()
-    {
-        Span<byte> length = stackalloc byte[sizeof(ushort)];
-        Fill(length);
-        var shortLength = BinaryPrimitives.ReadUInt16LittleEndian(length);
+    private long ReadUInt32() => Next(sizeof(uint)).U32();
 
-        // The largest value says that the real length follows in 32 bits.
-        return ReadBytes(shortLength < ushort.MaxValue ? shortLength : ReadUInt32());
-    }
+    private long ReadInt64() => Next(sizeof(long)).I64();
 
-    private long ReadUInt32()
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(uint)];
-        Fill(bytes);
-        return BinaryPrimitives.ReadUInt32LittleEndian(bytes);
-    }
+    // The largest length says that the real one follows in 32 bits.
+    private byte[] ReadKey() =>
+        ReadBytes(Next(sizeof(ushort)).U16() is < ushort.MaxValue and var length ? length : ReadUInt32());
 
-    private long ReadInt64()
+    /// <summary>Gathers the bytes of a number, which may lie in two pieces.</summary>
+    private SpanReader Next(int length)
     {
-        Span<byte> bytes = stackalloc byte[sizeof(long)];
-        Fill(bytes);
-        return BinaryPrimitives.ReadInt64LittleEndian(bytes);
+        Fill(_number.AsSpan(0, length));
+        return SpanReader.OfUntrusted(_number);
     }
 
     private byte[] ReadBytes(long count)

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -21,7 +21,7 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
     public const int Length = 3 * sizeof(long);
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
-    public static FolderMark Read(ref FrameReader reader) => new(reader.UInt64(), reader.UInt64(), reader.Int64());
+    public static FolderMark Read(ref SpanReader reader) => new(reader.U64(), reader.U64(), reader.I64());
 
     /// <summary>Writes the mark in <see cref="Length"/> bytes.</summary>
     public void Write(BinaryWriter writer)

@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -32,17 +33,17 @@ internal sealed record FrameSender(
             return null;
         }
 
-        var reader = new FrameReader(bytes);
+        var reader = SpanReader.OfUntrusted(bytes);
         return new FrameSender(
-            Node: reader.Text(),
-            History: reader.UInt64(),
+            Node: reader.ShortText(),
+            History: reader.U64(),
             SenderMark: FolderMark.Read(ref reader),
             ReceiverMark: FolderMark.Read(ref reader),
-            Lineage: reader.Byte() == 0 ? null : ReplicaLineage.Read(ref reader)
+            Lineage: reader.U8() == 0 ? null : ReplicaLineage.Read(ref reader)
         );
     }
 
-    /// <summary>Writes a name as <see cref="FrameReader.Text"/> reads it.</summary>
+    /// <summary>Writes a name as <see cref="SpanReader.ShortText"/> reads it.</summary>
     public static void WriteName(BinaryWriter writer, string name)
     {
         var bytes = Encoding.UTF8.GetBytes(name);

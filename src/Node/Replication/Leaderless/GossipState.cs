@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -119,11 +119,11 @@ internal sealed record GossipState(
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
     public static GossipState Read(ReadOnlySpan<byte> bytes, string self)
     {
-        var reader = new FrameReader(bytes);
-        var generation = reader.Int64();
-        var minGeneration = reader.Int64();
-        var floor = reader.Int64();
-        var configuration = reader.Int64();
+        var reader = SpanReader.OfUntrusted(bytes);
+        var generation = reader.I64();
+        var minGeneration = reader.I64();
+        var floor = reader.I64();
+        var configuration = reader.I64();
         var voters = ReadNames(ref reader);
         var members = new ReplicaNodes(configuration, voters, voters.IndexOf(self))
         {
@@ -132,18 +132,18 @@ internal sealed record GossipState(
         return new GossipState(members, generation, minGeneration, floor)
         {
             // The state of a release before 0.4.0 ends here, which means that no disk is abandoned.
-            LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.Int64(),
+            LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.I64(),
             Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };
     }
 
-    private static ImmutableArray<string> ReadNames(ref FrameReader reader)
+    private static ImmutableArray<string> ReadNames(ref SpanReader reader)
     {
-        var count = reader.Byte();
+        var count = reader.U8();
         var names = ImmutableArray.CreateBuilder<string>(count);
         while (names.Count < count)
         {
-            names.Add(reader.Text());
+            names.Add(reader.ShortText());
         }
 
         return names.MoveToImmutable();

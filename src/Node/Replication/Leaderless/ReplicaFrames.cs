@@ -1,6 +1,5 @@
-using System.Buffers.Binary;
-using System.IO.Hashing;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -11,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal static class ReplicaFrames
 {
-    private const int ChecksumLength = sizeof(ulong);
+    private const string WrongChecksum = "a frame between replicas has a wrong checksum";
 
     /// <summary>A response is <c>kind:u8, completeness:u8, length:i32, record</c>.</summary>
     private const int MinResponseLength = sizeof(byte) + sizeof(byte) + sizeof(int);
@@ -27,15 +26,17 @@ internal static class ReplicaFrames
         }
 
         var frame = new byte[length];
-        Frame.WriteHead(frame, FrameKind.Copies, length - Frame.HeadLength);
-        var body = frame.AsSpan(Frame.HeadLength);
-        var rest = WritePrefix(body, gossipState, requests.Count);
+        var body = WritePrefix(frame, FrameKind.Copies, gossipState, requests.Count);
         foreach (var request in requests)
         {
-            rest = WriteRequest(rest, request);
+            body.U8((byte)request.Kind);
+            body.U16(checked((ushort)request.StorageKey.Length));
+            body.Bytes(request.StorageKey);
+            body.U64(request.Argument);
+            body.LongBytes(request.Record.Span);
         }
 
-        WriteChecksum(body);
+        Frame.WriteChecksum(frame);
         return frame;
     }
 
@@ -43,18 +44,14 @@ internal static class ReplicaFrames
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
     public static (ReadOnlyMemory<byte> State, ReplicaRequest[] Requests) DecodeRequests(ReadOnlyMemory<byte> body)
     {
-        var reader = VerifyChecksum(body.Span);
-        var stateLength = reader.Length();
-        var gossipState = body.Slice(reader.Position, reader.Bytes(stateLength).Length);
+        var reader = Frame.ReadChecked(body.Span, WrongChecksum);
+        var gossipState = reader.LongSliceOf(body);
         var requests = new ReplicaRequest[reader.Count(minItemBytes: ReplicaRequest.FixedLength)];
         for (var at = 0; at < requests.Length; at++)
         {
-            var kind = (ReplicaRequestKind)reader.Byte();
-            var storageKey = reader.Bytes(reader.UInt16()).ToArray();
-            var argument = reader.UInt64();
-            var length = reader.Length();
-            requests[at] = new ReplicaRequest(kind, storageKey, argument, body.Slice(reader.Position, length));
-            reader.Skip(length);
+            var kind = (ReplicaRequestKind)reader.U8();
+            var storageKey = reader.Slice(reader.U16()).ToArray();
+            requests[at] = new ReplicaRequest(kind, storageKey, reader.U64(), reader.LongSliceOf(body));
         }
 
         return (gossipState, requests);
@@ -70,15 +67,15 @@ internal static class ReplicaFrames
         }
 
         var frame = new byte[length];
-        Frame.WriteHead(frame, FrameKind.CopiesReply, length - Frame.HeadLength);
-        var body = frame.AsSpan(Frame.HeadLength);
-        var rest = WritePrefix(body, gossipState, responses.Count);
+        var body = WritePrefix(frame, FrameKind.CopiesReply, gossipState, responses.Count);
         foreach (var response in responses)
         {
-            rest = WriteResponse(rest, response);
+            body.U8((byte)response.Kind);
+            body.U8((byte)response.Completeness);
+            body.LongBytes(response.Record.Span);
         }
 
-        WriteChecksum(body);
+        Frame.WriteChecksum(frame);
         return frame;
     }
 
@@ -89,8 +86,8 @@ internal static class ReplicaFrames
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
     public static (byte[] State, ReplicaResponse[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
     {
-        var reader = VerifyChecksum(body.Span);
-        var gossipState = reader.Bytes(reader.Length()).ToArray();
+        var reader = Frame.ReadChecked(body.Span, WrongChecksum);
+        var gossipState = reader.LongBytes();
         var responses = new ReplicaResponse[reader.Count(minItemBytes: MinResponseLength)];
         if (responses.Length != count)
         {
@@ -99,9 +96,9 @@ internal static class ReplicaFrames
 
         for (var at = 0; at < responses.Length; at++)
         {
-            var kind = (ReplicaResponseKind)reader.Byte();
-            var completeness = (Completeness)reader.Byte();
-            responses[at] = new ReplicaResponse(kind, reader.Bytes(reader.Length()).ToArray())
+            var kind = (ReplicaResponseKind)reader.U8();
+            var completeness = (Completeness)reader.U8();
+            responses[at] = new ReplicaResponse(kind, reader.LongBytes())
             {
                 Completeness = completeness,
             };
@@ -110,59 +107,17 @@ internal static class ReplicaFrames
         return (gossipState, responses);
     }
 
-    /// <summary>
-    /// Writes the gossip state and the count, after the space for the checksum, and returns the rest of the body.
-    /// </summary>
-    private static Span<byte> WritePrefix(Span<byte> body, ReadOnlySpan<byte> gossipState, int count)
+    /// <summary>Writes all that precedes the items but the checksum, and returns the writer of the rest.</summary>
+    private static SpanWriter WritePrefix(byte[] frame, FrameKind kind, scoped ReadOnlySpan<byte> gossipState, int count)
     {
-        var rest = WriteWithLength(body[ChecksumLength..], gossipState);
-        BinaryPrimitives.WriteInt32LittleEndian(rest, count);
-        return rest[sizeof(int)..];
+        var body = Frame.WriteHead(frame, kind);
+        _ = body.Take(Frame.ChecksumLength);
+        body.LongBytes(gossipState);
+        body.U32((uint)count);
+        return body;
     }
 
     /// <summary>The length of the checksum, the gossip state with its length, and the count.</summary>
     private static int PrefixLengthOf(ReadOnlySpan<byte> gossipState) =>
-        ChecksumLength + sizeof(int) + gossipState.Length + sizeof(int);
-
-    /// <summary>Writes <c>kind:u8, key length:u16, key, argument:u64, length:i32, record</c>.</summary>
-    /// <returns>The space after it.</returns>
-    private static Span<byte> WriteRequest(Span<byte> rest, ReplicaRequest request)
-    {
-        rest[0] = (byte)request.Kind;
-        rest = rest[sizeof(byte)..];
-        BinaryPrimitives.WriteUInt16LittleEndian(rest, checked((ushort)request.StorageKey.Length));
-        rest = rest[sizeof(ushort)..];
-        request.StorageKey.CopyTo(rest);
-        rest = rest[request.StorageKey.Length..];
-        BinaryPrimitives.WriteUInt64LittleEndian(rest, request.Argument);
-        return WriteWithLength(rest[sizeof(ulong)..], request.Record.Span);
-    }
-
-    /// <summary>Writes a response, and returns the space after it.</summary>
-    private static Span<byte> WriteResponse(Span<byte> rest, ReplicaResponse response)
-    {
-        rest[0] = (byte)response.Kind;
-        rest[1] = (byte)response.Completeness;
-        return WriteWithLength(rest[2..], response.Record.Span);
-    }
-
-    /// <summary>Writes <c>length:i32, bytes</c>, and returns the space after them.</summary>
-    private static Span<byte> WriteWithLength(Span<byte> rest, ReadOnlySpan<byte> bytes)
-    {
-        BinaryPrimitives.WriteInt32LittleEndian(rest, bytes.Length);
-        bytes.CopyTo(rest[sizeof(int)..]);
-        return rest[(sizeof(int) + bytes.Length)..];
-    }
-
-    private static void WriteChecksum(Span<byte> body) =>
-        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[ChecksumLength..]));
-
-    /// <summary>Checks a body's checksum, and returns a reader of what follows it.</summary>
-    private static FrameReader VerifyChecksum(ReadOnlySpan<byte> body)
-    {
-        var reader = new FrameReader(body);
-        return reader.UInt64() == XxHash3.HashToUInt64(body[ChecksumLength..])
-            ? reader
-            : throw new InvalidDataException("a frame between replicas has a wrong checksum");
-    }
+        Frame.ChecksumLength + sizeof(int) + gossipState.Length + sizeof(int);
 }

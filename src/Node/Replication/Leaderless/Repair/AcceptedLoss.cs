@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -51,13 +51,13 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
-    public static ImmutableArray<AcceptedLoss> Read(ref FrameReader reader)
+    public static ImmutableArray<AcceptedLoss> Read(ref SpanReader reader)
     {
         var losses = ImmutableArray.CreateBuilder<AcceptedLoss>();
-        for (var left = reader.Int64(); left > 0; left--)
+        for (var left = reader.I64(); left > 0; left--)
         {
             losses.Add(
-                new AcceptedLoss(reader.Int64(), reader.Int64(), reader.Text(), reader.UInt64(), reader.Int64())
+                new AcceptedLoss(reader.I64(), reader.I64(), reader.ShortText(), reader.U64(), reader.I64())
             );
         }
 

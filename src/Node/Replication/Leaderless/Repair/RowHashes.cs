@@ -1,5 +1,4 @@
-using System.Buffers.Binary;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;
 
@@ -20,15 +19,13 @@ internal static class RowHashes
     public static byte[] Write(IReadOnlyList<StoredReplicaRow> rows, bool isComplete)
     {
         var bytes = new byte[sizeof(byte) + rows.Sum(row => sizeof(ushort) + row.StorageKey.Length + sizeof(ulong))];
-        bytes[0] = isComplete ? (byte)1 : (byte)0;
-        var rest = bytes.AsSpan(1);
+        var writer = new SpanWriter(bytes);
+        writer.U8(isComplete ? (byte)1 : (byte)0);
         foreach (var (storageKey, record) in rows)
         {
-            BinaryPrimitives.WriteUInt16LittleEndian(rest, (ushort)storageKey.Length);
-            storageKey.CopyTo(rest[sizeof(ushort)..]);
-            rest = rest[(sizeof(ushort) + storageKey.Length)..];
-            BinaryPrimitives.WriteUInt64LittleEndian(rest, ReplicaRecord.HashOf(record));
-            rest = rest[sizeof(ulong)..];
+            writer.U16((ushort)storageKey.Length);
+            writer.Bytes(storageKey);
+            writer.U64(ReplicaRecord.HashOf(record));
         }
 
         return bytes;
@@ -38,12 +35,12 @@ internal static class RowHashes
     /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
     public static IReadOnlyList<RowHash> Read(ReadOnlyMemory<byte> bytes, out bool isComplete)
     {
-        var reader = new FrameReader(bytes.Span);
+        var reader = SpanReader.OfUntrusted(bytes.Span);
         var hashes = new List<RowHash>();
-        isComplete = reader.Byte() == 1;
+        isComplete = reader.U8() == 1;
         while (reader.Remaining > 0)
         {
-            hashes.Add(new RowHash(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
+            hashes.Add(new RowHash(reader.Slice(reader.U16()).ToArray(), reader.U64()));
         }
 
         // The caller continues after the last row of a partial response, so it could make no progress without one.

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -68,11 +68,11 @@ internal sealed class PeerMarks(LocalReplicaManager local)
     {
         if (_marks is null)
         {
-            var reader = new FrameReader(local.Open().StoredPeerMarks);
+            var reader = SpanReader.OfUntrusted(local.Open().StoredPeerMarks);
             _marks = new Dictionary<string, FolderMark>(StringComparer.Ordinal);
             while (reader.Remaining > 0)
             {
-                _marks.Add(reader.Text(), FolderMark.Read(ref reader));
+                _marks.Add(reader.ShortText(), FolderMark.Read(ref reader));
             }
         }
 

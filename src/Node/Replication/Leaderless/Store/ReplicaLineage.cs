@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -157,7 +157,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         var path = Path.Combine(dataFolder, FileName);
         try
         {
-            var reader = new FrameReader(File.ReadAllBytes(path));
+            var reader = SpanReader.OfUntrusted(File.ReadAllBytes(path));
             return Read(ref reader);
         }
         catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
@@ -191,13 +191,13 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
-    public static ReplicaLineage Read(ref FrameReader reader)
+    public static ReplicaLineage Read(ref SpanReader reader)
     {
-        var history = reader.UInt64();
-        var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.Byte());
+        var history = reader.U64();
+        var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.U8());
         while (ancestors.Count < ancestors.Capacity)
         {
-            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64(), reader.Int64()));
+            ancestors.Add(new Ancestor(reader.U64(), reader.I64(), reader.I64()));
         }
 
         return new ReplicaLineage(history, ancestors.MoveToImmutable());

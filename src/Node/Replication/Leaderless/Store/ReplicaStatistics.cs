@@ -1,4 +1,4 @@
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -43,15 +43,15 @@ internal sealed record ReplicaStatistics(long Rows, long Deleted, ulong Hash, bo
     public ReplicaStatistics AddPage(ReplicaResponse response, out byte[] next)
     {
         // The response's Record holds the bytes that CountPage has encoded.
-        var reader = new FrameReader(response.Record.Span);
+        var reader = SpanReader.OfUntrusted(response.Record.Span);
         var sum = new ReplicaStatistics(
-            Rows + reader.Int64(),
-            Deleted + reader.Int64(),
+            Rows + reader.I64(),
+            Deleted + reader.I64(),
             // A page's hash is the sum of its rows' hashes, so the total does not depend on where pages end.
-            unchecked(Hash + reader.UInt64()),
+            unchecked(Hash + reader.U64()),
             IsComplete && response.Completeness != Completeness.Incomplete
         );
-        next = reader.Bytes(reader.Remaining).ToArray();
+        next = reader.Rest().ToArray();
         return sum;
     }
 }
