@@ -1,4 +1,5 @@
 using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
@@ -10,7 +11,7 @@ namespace RaftCluster.Tests.Simulation;
 /// </summary>
 internal sealed class Stamps(SimulatedCluster cluster, World world)
 {
-    private readonly Dictionary<byte[], RowWrites> _rows = new(StorageKeyComparer.Instance);
+    private readonly Dictionary<byte[], RowWrites> _rows = new(KeysByBytes.Instance);
 
     /// <summary>Checks an entry of a replica's log, before its store has it.</summary>
     public void CheckEntry(NodeProcess process, ReadOnlyMemory<byte> entry) =>

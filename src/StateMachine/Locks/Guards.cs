@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using System.Diagnostics.CodeAnalysis;
-using System.IO.Hashing;
 using System.Text;
 
 namespace RaftCluster.StateMachine.Locks;
@@ -23,7 +21,7 @@ internal sealed class Guards
     private readonly Dictionary<string, ImmutableArray<Guard>> _guardsByLock = [];
 
     // The index, by the table's name in UTF-8. The second field looks a name up in it without allocating an array.
-    private readonly Dictionary<byte[], TableGuards> _tables = new(ByBytes.Comparer);
+    private readonly Dictionary<byte[], TableGuards> _tables = new(KeysByBytes.Instance);
     private readonly Dictionary<byte[], TableGuards>.AlternateLookup<ReadOnlySpan<byte>> _tablesBySpan;
     private long _memory;
 
@@ -189,7 +187,7 @@ internal sealed class Guards
 
         if (!guarded.ByLength.TryGetValue(prefix.Length, out var prefixes))
         {
-            guarded.ByLength.Add(prefix.Length, prefixes = new Dictionary<byte[], SortedSet<string>>(ByBytes.Comparer));
+            guarded.ByLength.Add(prefix.Length, prefixes = new Dictionary<byte[], SortedSet<string>>(KeysByBytes.Instance));
         }
 
         if (!prefixes.TryGetValue(prefix, out var locks))
@@ -225,19 +223,4 @@ internal sealed class Guards
 
     /// <summary>The locks of each guarded prefix of a table, shorter prefixes first.</summary>
     private sealed record TableGuards(SortedDictionary<int, Dictionary<byte[], SortedSet<string>>> ByLength);
-
-    private sealed class ByBytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
-    {
-        public static readonly ByBytes Comparer = new();
-
-        public bool Equals(byte[]? left, byte[]? right) => left.AsSpan().SequenceEqual(right);
-
-        public int GetHashCode([DisallowNull] byte[] bytes) => GetHashCode(bytes.AsSpan());
-
-        public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
-
-        public int GetHashCode(ReadOnlySpan<byte> alternate) => (int)XxHash3.HashToUInt64(alternate);
-
-        public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
-    }
 }

@@ -18,15 +18,11 @@ internal sealed class LeaseIndex
     /// <summary>The snapshot handle that makes a cursor read the newest state.</summary>
     private const nint NoSnapshot = 0;
 
-    private static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create(
-        static (left, right) => left.AsSpan().SequenceCompareTo(right)
-    );
-
     private readonly Database _database;
     private readonly EntryBatch _batch;
 
     // The current entry's changes, which are not in the database yet: true if a key is added, false if removed.
-    private readonly SortedDictionary<byte[], bool> _pending = new(ByBytes);
+    private readonly SortedDictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
 
     // A cache of row counts by lease. CountOf scans a lease's rows once, and Set keeps the count current.
     private readonly Dictionary<long, long> _counts = [];
@@ -108,7 +104,7 @@ internal sealed class LeaseIndex
         var to = new byte[LeaseLength];
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
-        var keys = new SortedSet<byte[]>(ByBytes);
+        var keys = new SortedSet<byte[]>(KeysByBytes.Instance);
         using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to))
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
@@ -136,7 +132,7 @@ internal sealed class LeaseIndex
             return [];
         }
 
-        var keys = new SortedSet<byte[]>(ByBytes);
+        var keys = new SortedSet<byte[]>(KeysByBytes.Instance);
         using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from: [], to: []))
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())

@@ -8,10 +8,6 @@ internal sealed class PendingRows
 {
     private const int MaxRetainedCapacity = 4096;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> Order = Comparer<ReadOnlyMemory<byte>>.Create(
-        static (left, right) => left.Span.SequenceCompareTo(right.Span)
-    );
-
     private readonly Dictionary<ReadOnlyMemory<byte>, PendingRow> _rows = new(KeysByBytes.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, PendingRow>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private SortedSet<ReadOnlyMemory<byte>>? _inOrder;
@@ -44,7 +40,7 @@ internal sealed class PendingRows
         }
 
         // Sort at the first range request. Set maintains the order from then on.
-        _inOrder ??= new SortedSet<ReadOnlyMemory<byte>>(_rows.Keys, Order);
+        _inOrder ??= new SortedSet<ReadOnlyMemory<byte>>(_rows.Keys, KeysByBytes.Instance);
         var end = to.ToArray();
         foreach (var key in _inOrder.GetViewBetween(from.ToArray(), end))
         {

@@ -25,10 +25,6 @@ internal sealed class RemovedKeys
     private const int MaxSamples = 8192;
     private const int MaxSampleLength = 256;
 
-    private static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create(
-        static (left, right) => left.AsSpan().SequenceCompareTo(right)
-    );
-
     private readonly Lock _gate = new();
     private readonly Queue<byte[]> _samples = new();
     private int _skipped;
@@ -71,7 +67,7 @@ internal sealed class RemovedKeys
             _hasNew = false;
         }
 
-        Array.Sort(keys, ByBytes);
+        Array.Sort(keys, KeysByBytes.Instance);
         for (var first = 0; first < keys.Length; )
         {
             var end = EndOfRun(keys, first, bytesBetween, maxBytes);
@@ -111,7 +107,7 @@ internal sealed class RemovedKeys
     {
         lock (_gate)
         {
-            ReplaceSamples(_samples.Where(key => ByBytes.Compare(key, first) < 0 || ByBytes.Compare(key, last) > 0));
+            ReplaceSamples(_samples.Where(key => KeysByBytes.Instance.Compare(key, first) < 0 || KeysByBytes.Instance.Compare(key, last) > 0));
             _hasNew = _samples.Count >= MinSamples;
         }
     }

@@ -27,7 +27,7 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var tables = new SortedSet<byte[]>(
-            Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right))
+            KeysByBytes.Instance
         );
         // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);

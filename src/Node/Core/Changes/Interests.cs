@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.IO.Hashing;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Changes;
@@ -11,7 +9,7 @@ namespace RaftCluster.Node.Core.Changes;
 internal sealed class Interests
 {
     private readonly Prefixes _everyTable = new();
-    private readonly Dictionary<byte[], Prefixes> _tables = new(Bytes.Comparer);
+    private readonly Dictionary<byte[], Prefixes> _tables = new(KeysByBytes.Instance);
 
     /// <summary>How many readers there are.</summary>
     public int Count { get; private set; }
@@ -82,7 +80,7 @@ internal sealed class Interests
             var prefix = reader.Filter.Prefix;
             if (!_byLength.TryGetValue(prefix.Length, out var same))
             {
-                _byLength[prefix.Length] = same = new Dictionary<byte[], List<Subscriber>>(Bytes.Comparer);
+                _byLength[prefix.Length] = same = new Dictionary<byte[], List<Subscriber>>(KeysByBytes.Instance);
             }
 
             if (!same.TryGetValue(prefix, out var readers))
@@ -142,21 +140,5 @@ internal sealed class Interests
                 }
             }
         }
-    }
-
-    /// <summary>Compares byte arrays by content.</summary>
-    private sealed class Bytes : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
-    {
-        public static readonly Bytes Comparer = new();
-
-        public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);
-
-        public int GetHashCode([DisallowNull] byte[] obj) => GetHashCode(obj.AsSpan());
-
-        public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
-
-        public int GetHashCode(ReadOnlySpan<byte> alternate) => (int)XxHash3.HashToUInt64(alternate);
-
-        public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
     }
 }

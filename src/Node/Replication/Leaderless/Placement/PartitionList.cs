@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;
 
@@ -109,7 +110,7 @@ internal static class PartitionList
                 )
             )
             .Select(storageKey => Partitions.WithPartition(table, storageKey))
-            .Order(StorageKeyComparer.Instance)
+            .Order(KeysByBytes.Instance)
             .Take(ReplicaPage.MaxRows);
     }
 

@@ -79,9 +79,9 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     {
         // All pages start at the same end of the range, so the shortest one is what all of them cover.
         var covered = pages[0].Range.Descending
-            ? pages.MaxBy(page => page.Range.From, StorageKeyComparer.Instance)!.Range
-            : pages.MinBy(page => page.Range.To, StorageKeyComparer.Instance)!.Range;
-        var merged = new SortedDictionary<byte[], StoredReplicaRow>(StorageKeyComparer.Instance);
+            ? pages.MaxBy(page => page.Range.From, KeysByBytes.Instance)!.Range
+            : pages.MinBy(page => page.Range.To, KeysByBytes.Instance)!.Range;
+        var merged = new SortedDictionary<byte[], StoredReplicaRow>(KeysByBytes.Instance);
         foreach (var row in pages.SelectMany(page => page.Rows).Where(row => covered.Contains(row.StorageKey)))
         {
             merged[row.StorageKey] = merged.TryGetValue(row.StorageKey, out var other)

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
@@ -12,7 +14,7 @@ internal sealed class Hints(long maxBytes = 16 << 20)
     private const int OverheadBytes = 56;
 
     private readonly Lock _gate = new();
-    private readonly HashSet<byte[]> _keys = new(StorageKeyComparer.Instance);
+    private readonly HashSet<byte[]> _keys = new(KeysByBytes.Instance);
     private readonly Queue<byte[]> _order = new();
     private long _bytes;
 

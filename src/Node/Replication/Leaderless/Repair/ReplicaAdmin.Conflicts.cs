@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
@@ -111,8 +112,8 @@ internal sealed partial class ReplicaAdmin
             .. responses
                 .SelectMany(response => response is [var reply] ? RowHashes.Read(reply.Record, out _) : [])
                 .Select(rowHash => rowHash.StorageKey)
-                .Distinct(StorageKeyComparer.Instance)
-                .Order(StorageKeyComparer.Instance)
+                .Distinct(KeysByBytes.Instance)
+                .Order(KeysByBytes.Instance)
                 .Take(ReplicaPage.MaxRows)
                 .Select(storageKey => storageKey[StorageKeys.PrefixLength..]),
         ];

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;
 
@@ -258,7 +259,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// <summary>Counts the compared rows: the local ones, and those that only the other replica has.</summary>
     private void CountRows(ReplicaPage covered, List<byte[]> differing)
     {
-        var keys = covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count();
+        var keys = covered.Rows.Select(row => row.StorageKey).Union(differing, KeysByBytes.Instance).Count();
         lock (_gate)
         {
             _total = _total with { Rows = _total.Rows + keys };

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -23,7 +24,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     private const int BytesPerScanPage = 4 << 20;
 
     private readonly Lock _gate = new();
-    private readonly SortedSet<byte[]> _keys = new(StorageKeyComparer.Instance);
+    private readonly SortedSet<byte[]> _keys = new(KeysByBytes.Instance);
 
     /// <summary>The partitions that were scanned to fill the index.</summary>
     private readonly HashSet<long> _scanned = [];

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 
@@ -139,7 +140,7 @@ internal sealed partial class LocalReplica
             return 1;
         }
 
-        var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
+        var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, KeysByBytes.Instance);
         var batchCount = ComputeNextEntry(batches, changed);
         if (changed.Count > 0)
         {

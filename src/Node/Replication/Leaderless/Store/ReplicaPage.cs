@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;
 
@@ -128,7 +129,7 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
         // If the other replica has more rows in the range than fit a page, its response ends at the last one listed.
         var range = isComplete ? Range : Range.UpTo(remote[^1].StorageKey);
         var covered = new ReplicaPage(range, [.. Rows.Where(row => range.Contains(row.StorageKey))]);
-        var local = covered.Rows.ToDictionary(row => row.StorageKey, StorageKeyComparer.Instance);
+        var local = covered.Rows.ToDictionary(row => row.StorageKey, KeysByBytes.Instance);
         var differing = new List<byte[]>();
         // Each remote key is taken out of the local rows, so those that remain exist only here.
         foreach (var (storageKey, hash) in remote)
