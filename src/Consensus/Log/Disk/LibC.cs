@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 /// <summary>The calls of the C library that .NET lacks, or whose errors it swallows.</summary>
 internal static partial class LibC
 {
-    public const int Interrupted = 4;
     public const int InvalidArgument = 22;
 
     /// <summary>EOPNOTSUPP: the file system can't reserve space.</summary>
@@ -17,10 +16,4 @@ internal static partial class LibC
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    public static partial int FSync(int file);
-
-    [LibraryImport("libc", EntryPoint = "close", SetLastError = true)]
-    public static partial int Close(int file);
 }

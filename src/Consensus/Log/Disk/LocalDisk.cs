@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
@@ -89,13 +91,8 @@ internal sealed class LocalDisk : IDisk
             throw DiskException.FromErrno("opening", folder, offset: null, Marshal.GetLastPInvokeError());
         }
 
-        int error;
-        do
-        {
-            error = LibC.FSync(handle) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        } while (error == LibC.Interrupted);
-
-        _ = LibC.Close(handle); // Nothing was written through it: its close can't lose anything.
+        using var opened = new SafeFileHandle(handle, ownsHandle: true);
+        var error = FileSync.TrySync(opened, dataOnly: false);
         if (error != 0)
         {
             throw DiskException.FromErrno("sync", folder, offset: null, error);

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Microsoft.Win32.SafeHandles;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Auditing;
@@ -64,7 +64,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
         // Sync the folder, or a crash could lose the new file with all its lines.
         if (isNew)
         {
-            DurableFile.SyncFolder(folder);
+            LocalDisk.Instance.SyncFolder(folder);
         }
 
         _file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
@@ -131,7 +131,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
             }
         }
 
-        DurableFile.SyncFolder(System.IO.Path.GetDirectoryName(path)!);
+        LocalDisk.Instance.SyncFolder(System.IO.Path.GetDirectoryName(path)!);
     }
 
     private string RotatedPath(int number) => string.Create(CultureInfo.InvariantCulture, $"{path}.{number}");

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 
@@ -92,7 +93,7 @@ public sealed class DataFolder : IDisposable
         {
             if (_identity is null)
             {
-                DurableFile.Replace(System.IO.Path.Combine(Path, IdentityName), identity.ToJson());
+                SmallFile.Replace(LocalDisk.Instance, System.IO.Path.Combine(Path, IdentityName), identity.ToJson());
                 _identity = identity;
             }
             else if (identity.ConflictWith(_identity, specified) is { } conflict)

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -16,7 +16,7 @@ internal static class SiteReplacement
     private const string FileName = "replaces-site";
 
     public static void Confirm(string dataFolder, ulong clusterId) =>
-        DurableFile.Replace(Path.Combine(dataFolder, FileName), ContentOf(clusterId));
+        SmallFile.Replace(LocalDisk.Instance, Path.Combine(dataFolder, FileName), ContentOf(clusterId));
 
     public static bool IsConfirmed(string dataFolder, ulong clusterId)
     {

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
@@ -313,7 +313,7 @@ internal sealed class BackupJournal(string dataFolder)
     private void Rewrite()
     {
         var lines = _entries.Values.Select(entry => entry.Lines).Prepend(_isNew ? NewWord : "");
-        DurableFile.Replace(_path, Encoding.UTF8.GetBytes(string.Concat(lines)));
+        SmallFile.Replace(LocalDisk.Instance, _path, Encoding.UTF8.GetBytes(string.Concat(lines)));
         _dropped = 0;
     }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Backups.Age;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
@@ -46,7 +47,7 @@ internal sealed record BackupEncryption(string RecipientsFile, string DataFolder
 
     /// <summary>Records the keys of a full backup that has been stored.</summary>
     public void RecordFullBackup(AgeRecipients recipients) =>
-        Platform.Configuration.DurableFile.Replace(
+        SmallFile.Replace(LocalDisk.Instance, 
             FingerprintFile,
             System.Text.Encoding.ASCII.GetBytes(recipients.Fingerprint)
         );

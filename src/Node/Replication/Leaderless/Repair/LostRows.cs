@@ -1,5 +1,5 @@
 using System.Text.Json;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Replicas;
 
@@ -97,7 +97,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         }
 
         // The caller removes the rows next, so the file's name must be on disk too.
-        DurableFile.SyncFolder(Path.GetDirectoryName(path)!);
+        LocalDisk.Instance.SyncFolder(Path.GetDirectoryName(path)!);
         return count;
     }
 

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -30,7 +30,7 @@ internal sealed partial class LocalReplicaManager
         // The lock keeps the folder from being opened while the marker is written.
         lock (_opening)
         {
-            DurableFile.Replace(Path.Combine(folder, RolledBackName), "set back\n"u8);
+            SmallFile.Replace(LocalDisk.Instance, Path.Combine(folder, RolledBackName), "set back\n"u8);
         }
 
         options.Stop(
@@ -100,7 +100,7 @@ internal sealed partial class LocalReplicaManager
     {
         if (failed.Fault == StorageFault.Corrupt)
         {
-            DurableFile.Replace(Path.Combine(options.Data, LocalReplica.FolderName, DamagedName), "damaged\n"u8);
+            SmallFile.Replace(LocalDisk.Instance, Path.Combine(options.Data, LocalReplica.FolderName, DamagedName), "damaged\n"u8);
         }
 
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);

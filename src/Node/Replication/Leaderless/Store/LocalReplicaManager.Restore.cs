@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -32,7 +32,7 @@ internal sealed partial class LocalReplicaManager
 
         // Last, so that a crash repeats the import.
         File.Delete(restored);
-        DurableFile.SyncFolder(options.Data);
+        LocalDisk.Instance.SyncFolder(options.Data);
     }
 
     /// <summary>

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -173,7 +173,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         using var bytes = new MemoryStream();
         using var writer = new BinaryWriter(bytes);
         Write(writer);
-        DurableFile.Replace(Path.Combine(dataFolder, FileName), bytes.ToArray());
+        SmallFile.Replace(LocalDisk.Instance, Path.Combine(dataFolder, FileName), bytes.ToArray());
     }
 
     /// <summary>Encodes the lineage, as docs/internals/formats/copies.md describes.</summary>

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -48,7 +48,7 @@ internal sealed class ServedTables(string dataFolder)
             change(lines);
             if (lines.Count != before)
             {
-                DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', lines) + '\n'));
+                SmallFile.Replace(LocalDisk.Instance, _path, Encoding.ASCII.GetBytes(string.Join('\n', lines) + '\n'));
             }
 
             return true;
