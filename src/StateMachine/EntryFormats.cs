@@ -2,7 +2,7 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// The entry format in which each feature first appears. A node must not use a feature until the cluster's state
-/// version has reached that format, because older members could not apply it.
+/// version has reached that format, because older members could not apply it. Features ask <see cref="Writable"/>.
 /// </summary>
 public static class EntryFormats
 {
@@ -34,6 +34,9 @@ public static class EntryFormats
 
     /// <summary>The oldest format whose readers know that the change log may skip revisions.</summary>
     public const byte OfSkippedRevisions = 7;
+
+    /// <summary>The oldest format whose readers apply the offset of ids (<see cref="Notes.IdOffsetOf"/>).</summary>
+    public const byte OfIdOffset = 6;
 
     /// <summary>The oldest format that has <see cref="Notes.EncodeOffsetKeys"/>.</summary>
     public const byte OfOffsetKeys = 7;
@@ -117,6 +120,9 @@ public static class EntryFormats
 
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
+
+    /// <summary>The oldest format whose readers know that a member's placement may mark its disk as full.</summary>
+    public const byte OfFullDisks = 6;
 
     /// <summary>
     /// The oldest format whose readers know merged rows with branches, in which each concurrent write keeps its own

@@ -14,9 +14,6 @@ namespace RaftCluster.StateMachine;
 /// </remarks>
 public static class Notes
 {
-    /// <summary>The first entry format in which nodes apply the id offset (see <see cref="IdOffsetOf"/>).</summary>
-    public const byte FirstWithIdOffset = 6;
-
     private const string Table = "$notes";
     private const string KvTable = "kv";
 
@@ -60,7 +57,7 @@ public static class Notes
     {
         byte[] key = [.. IdOffsetKeyPrefix, .. new byte[sizeof(long)]];
         BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(IdOffsetKeyPrefix.Length), offset);
-        return EntryCodec.EncodeTransactionWithFormat(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
+        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
 
     /// <summary>Encodes the transaction after which generated keys have the id offset.</summary>

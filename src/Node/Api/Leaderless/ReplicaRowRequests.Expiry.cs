@@ -56,8 +56,7 @@ internal static partial class ReplicaRowRequests
     /// </returns>
     private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
     {
-        // OfMovedExpiry is the first state version whose nodes can read a changed expiry.
-        if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)
+        if (Writable.At(request.Node.Consensus.StateVersion).MovedExpiry)
         {
             return null;
         }

@@ -290,7 +290,7 @@ internal static partial class ReplicaRowRequests
             Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
             MayUseBranches =
                 table.Definition.Conflicts == ConflictRule.Merge
-                && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
+                && Writable.At(request.Node.Consensus.StateVersion).Branches,
         };
 
     private static async ValueTask WriteAndRespondAsync(

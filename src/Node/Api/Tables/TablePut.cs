@@ -278,7 +278,7 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         var hasReadReplica = cluster.Members.Any(static member =>
             member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
         );
-        return cluster.StateVersion >= EntryFormats.OfPlacement && !hasReadReplica;
+        return Writable.At(cluster.StateVersion).Placement && !hasReadReplica;
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         // A row may hold a value from a dropped column of the same name, which reads hide. Only a newer entry format
         // makes an add ignore it too. Use that format only if the cluster has it already, because an add must not raise
         // the state version.
-        var supportsHiddenValues = moment.StateVersion >= EntryFormats.OfHiddenSummands;
+        var supportsHiddenValues = Writable.At(moment.StateVersion).HiddenSummands;
         bound = parsed with
         {
             // An add creates a missing row only if a row with just this column is valid.

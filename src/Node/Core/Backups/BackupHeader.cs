@@ -131,7 +131,7 @@ internal sealed record BackupHeader
     /// and clients read only the header.
     /// </summary>
     [JsonIgnore]
-    public bool AllowsNewParts => StateVersion >= EntryFormats.OfNewBackupParts;
+    public bool AllowsNewParts => Writable.At(StateVersion).NewBackupParts;
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]

@@ -51,8 +51,8 @@ internal static class PatchInput
         // Use the newer features (defaults for missing columns, and a limit on the items of a merged row) only if the
         // cluster's state version already allows them. A patch must not raise it, because that would prevent a
         // downgrade to 0.2.0.
-        var missing = defaults.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
-        var isBounded = defaults.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
+        var missing = Writable.At(defaults.StateVersion).PatchedDefaults ? MissingFor(definition, json) : [];
+        var isBounded = Writable.At(defaults.StateVersion).BoundedPatches && SharedLimits.IsBounded(definition);
 
         // In a table with columns, a null in the patch sets the column to null. In a free table, which has no columns,
         // it removes the member. A MaxItems of 0 means no limit.

@@ -254,7 +254,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     }
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
-        chosen.Members?.StateVersion >= EntryFormats.OfLeaderless
+        Writable.At(chosen.Members?.StateVersion ?? 0).Leaderless
         || Directory.Exists(Path.Combine(chosen.Path, LocalReplica.FolderName));
 
     /// <summary>Builds a member from addresses that were already validated.</summary>

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -97,7 +98,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             output.WriteLine(RevisionRaise.IdReuseWarning);
         }
 
-        if (raisedTo is null && chain.Last.StateVersion < StateMachine.EntryFormats.OfOffsetKeys)
+        if (raisedTo is null && !Writable.At(chain.Last.StateVersion).OffsetKeys)
         {
             output.WriteLine(RevisionRaise.KeyReuseWarning);
         }

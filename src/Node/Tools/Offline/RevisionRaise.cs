@@ -196,7 +196,7 @@ internal static class RevisionRaise
     /// revision, or a state version whose nodes add the offset to their ids.
     /// </summary>
     public static bool KeepsIdsApart(bool raises, int stateVersion) =>
-        raises || stateVersion >= Notes.FirstWithIdOffset;
+        raises || Writable.At(stateVersion).IdOffset;
 
     // The encoded transactions to apply. Without a raise, they set the offset that is added to revisions to make ids.
     // With one, they reset that offset and raise the revision.
@@ -210,10 +210,10 @@ internal static class RevisionRaise
             // An id is the revision plus the offset, so this offset continues the ids at the target. The nodes of an
             // older state version know no offset, so nothing is written for them.
             var shift = Notes.EncodeIdOffset(target - rows.Applied.Revision);
-            return stateVersion switch
+            return Writable.At(stateVersion) switch
             {
-                >= EntryFormats.OfOffsetKeys => [shift, Notes.EncodeOffsetKeys()],
-                >= Notes.FirstWithIdOffset => [shift],
+                { OffsetKeys: true } => [shift, Notes.EncodeOffsetKeys()],
+                { IdOffset: true } => [shift],
                 _ => [],
             };
         }

@@ -171,7 +171,7 @@ internal sealed class UploadBinding(
         }
 
         // There is no quota without authentication, for an administrator, or while a member's release lacks quotas.
-        var supportsQuotas = _defaults.StateVersion >= EntryFormats.OfDeviceQuotas;
+        var supportsQuotas = Writable.At(_defaults.StateVersion).DeviceQuotas;
         if (request.Caller is not { Right: not Right.Admin } caller || !supportsQuotas)
         {
             return sender;

@@ -118,7 +118,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// subscription's owner and starting point.
     /// </summary>
     protected static bool CanStoreOwnerAndStart(RequestContext request) =>
-        request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
+        Writable.At(request.Node.Consensus.StateVersion).SubscriptionInfo;
 
     /// <summary>
     /// The operations that start the subscription at a revision: 0 for all rows first, or null for the next change.

@@ -36,7 +36,7 @@ internal sealed class ProgressWriter
         var storedSize = _isConfirmed ? _deltasSize : null;
         _isConfirmed = false;
         _deltasSize = null;
-        if (stateVersion < EntryFormats.OfProgressDeltas)
+        if (!Writable.At(stateVersion).ProgressDeltas)
         {
             return EncodeWithoutDeltas(ledger, becomingLetters);
         }

@@ -81,7 +81,7 @@ internal sealed record PushSecrets(
         var older = RetiredAt(now).Take(MaximumOlderKeys).ToList();
         return new PushSecrets(key, Key, now + _overlap, Headers)
         {
-            OlderKeys = older.Count > 0 && stateVersion >= EntryFormats.OfSubscriptionInfo ? older : null,
+            OlderKeys = older.Count > 0 && Writable.At(stateVersion).SubscriptionInfo ? older : null,
         };
     }
 

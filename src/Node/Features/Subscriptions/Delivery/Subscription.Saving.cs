@@ -143,7 +143,7 @@ internal sealed partial class Subscription
 
         // Parking drops a blocked key's backlog from memory, to be read again later. With a total order, no other key
         // would gain from that. And while a member runs an older release, the progress can't record what is parked.
-        if (!Definition.HasTotalOrder && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
+        if (!Definition.HasTotalOrder && Writable.At(_services.Consensus.StateVersion).SubscriptionInfo)
         {
             ledger.Window.ParkBlockedLanes();
         }

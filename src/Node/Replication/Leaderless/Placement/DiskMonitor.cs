@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -158,7 +159,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
     private bool AllMembersKnowFullFlag() =>
-        services.Layouts.Rows.StateVersion >= MemberPlacement.MinStateVersionForFull;
+        Writable.At(services.Layouts.Rows.StateVersion).FullDisks;
 
     /// <summary>
     /// Whether a member was removed and has joined again under the same name. Its removal set <c>IsLeaving</c> and the

@@ -22,9 +22,6 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
     /// <summary>The greatest weight.</summary>
     public const int MaxWeight = 10_000;
 
-    /// <summary>The oldest state version (format of log entries) in which <see cref="IsFull"/> is written.</summary>
-    public const int MinStateVersionForFull = 6;
-
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
     public bool IsFull { get; init; }
 }

@@ -32,7 +32,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private long _warnedOfAgeAt;
 
     /// <summary>Whether all members run a release that identifies its attempts, and knows the announcement.</summary>
-    private bool CanAllMembersOrderAttempts => services.Layouts.Rows.StateVersion >= EntryFormats.OfAnnouncedRetries;
+    private bool CanAllMembersOrderAttempts => Writable.At(services.Layouts.Rows.StateVersion).AnnouncedRetries;
 
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
     /// <param name="storageKey">The row's storage key.</param>

@@ -1,0 +1,31 @@
+namespace RaftCluster.StateMachine;
+
+/// <summary>
+/// What may be written at a state version, because every member can read it. A feature asks here if it has an older
+/// way to write. <see cref="EntryFormats"/> describes each of these.
+/// </summary>
+public readonly struct Writable
+{
+    private readonly int _version;
+
+    private Writable(int stateVersion) => _version = stateVersion;
+
+    public bool AnnouncedRetries => _version >= EntryFormats.OfAnnouncedRetries;
+    public bool BoundedPatches => _version >= EntryFormats.OfBoundedPatches;
+    public bool Branches => _version >= EntryFormats.OfBranches;
+    public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
+    public bool FullDisks => _version >= EntryFormats.OfFullDisks;
+    public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
+    public bool IdOffset => _version >= EntryFormats.OfIdOffset;
+    public bool Leaderless => _version >= EntryFormats.OfLeaderless;
+    public bool LeaseCreators => _version >= EntryFormats.OfLeaseCreators;
+    public bool MovedExpiry => _version >= EntryFormats.OfMovedExpiry;
+    public bool NewBackupParts => _version >= EntryFormats.OfNewBackupParts;
+    public bool OffsetKeys => _version >= EntryFormats.OfOffsetKeys;
+    public bool PatchedDefaults => _version >= EntryFormats.OfPatchedDefaults;
+    public bool Placement => _version >= EntryFormats.OfPlacement;
+    public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
+    public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
+
+    public static Writable At(int stateVersion) => new(stateVersion);
+}
