@@ -133,7 +133,11 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public SpanReader Narrow(uint length, string field)
     {
         Slice(length, field);
-        return new SpanReader(_source[.._offset], _what) { _offset = _offset - (int)length, _isUntrusted = _isUntrusted };
+        return new SpanReader(_source[.._offset], _what)
+        {
+            _offset = _offset - (int)length,
+            _isUntrusted = _isUntrusted,
+        };
     }
 
     public readonly void Require([DoesNotReturnIf(false)] bool condition, string message)

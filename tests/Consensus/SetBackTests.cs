@@ -192,23 +192,12 @@ public sealed class SetBackTests
         );
 
     [Fact]
-    public void Greetings_carry_the_history_id_and_the_testimony()
+    public void Greetings_carry_the_history_id_and_the_log_report()
     {
         var lineage = new Lineage(1, 2, 3) { HistoryId = ulong.MaxValue };
-        var testimony = new Testimony(new LogMark(4, 5), new LogMark(6, 7));
-        var hello = new Frame.HelloBody(
-            ProtocolRange.Local,
-            77,
-            PeerChannel.Votes,
-            8,
-            "a",
-            "b",
-            9,
-            6,
-            lineage,
-            testimony
-        );
-        var welcome = new Frame.WelcomeBody(8, 8, 6, lineage, 9, testimony);
+        var report = new LogReport(new LogMark(4, 5), new LogMark(6, 7));
+        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, lineage, report);
+        var welcome = new Frame.WelcomeBody(8, 8, 6, lineage, 9, report);
 
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));

@@ -138,7 +138,8 @@ public sealed class RemovedRowsTests : IDisposable
             )
         );
 
-        long MemoryOf(byte[] transaction) => Growth.MemoryOfKeys(transaction, _store, new LeaseMemory(), Most).ToRemove;
+        long MemoryOf(byte[] transaction) =>
+            KeyMemoryEstimate.Of(transaction, _store, new LeaseMemory(), Most).ToRemove;
     }
 
     private void Fill(string prefix, int count) =>

@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Detects, from what other nodes have seen of this node (their testimony), that its data folder was rolled back to an
+/// Detects, from what other nodes have seen of this node (their log report), that its data folder was rolled back to an
 /// old copy. The log in the folder is a valid prefix of the history, so nothing is discarded: the leader sends the
 /// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
 /// </summary>
@@ -38,20 +38,20 @@ internal sealed partial class RollbackDetector(
     /// </summary>
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
-    /// <summary>Processes another node's testimony.</summary>
+    /// <summary>Processes another node's log report.</summary>
     /// <param name="witness">The other node's name.</param>
-    /// <param name="testimony">What the other node has seen of this node, and what it knows to be committed.</param>
+    /// <param name="report">What the other node has seen of this node, and what it knows to be committed.</param>
     /// <param name="sharesHistory">Whether the other node certainly has the same history as this node.</param>
-    public void Receive(string witness, Testimony testimony, bool sharesHistory)
+    public void Receive(string witness, LogReport report, bool sharesHistory)
     {
-        var seen = testimony.Seen;
+        var seen = report.Seen;
         lock (_gate)
         {
             // Require every candidate to have what the witness knows to be committed. This also works when a majority
             // was rolled back and the witness has restarted, so that it remembers nothing about those nodes.
-            if (sharesHistory && _floor.Committed.IsBefore(testimony.Committed))
+            if (sharesHistory && _floor.Committed.IsBefore(report.Committed))
             {
-                _floor = _floor with { Committed = testimony.Committed };
+                _floor = _floor with { Committed = report.Committed };
             }
 
             // No rollback to report: the node is being rebuilt anyway, or it still has the term and the entry that the

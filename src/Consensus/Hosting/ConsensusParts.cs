@@ -227,8 +227,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     /// <summary>
     /// Creates what this node tells others in a handshake, and the handlers for what they tell it. The lineage says
-    /// which history a node has. A testimony says how far its sender has seen the receiver's log reach, which reveals a
-    /// folder that was rolled back. The callbacks run only after the start, when <see cref="Core"/> exists.
+    /// which history a node has. A log report says how far its sender has seen the receiver's log reach, which reveals
+    /// a folder that was rolled back. The callbacks run only after the start, when <see cref="Core"/> exists.
     /// </summary>
     private PeerIdentity CreateIdentity(ConsensusOptions options, NodeStorage storage) =>
         new(
@@ -241,14 +241,14 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         )
         {
             Lineage = () => LineageOf(options, storage),
-            TestimonyFor = peer => new Testimony(
+            LogReportFor = peer => new LogReport(
                 Committed: MarkOf(storage.Rows.Applied),
                 Seen: Core.Peers.Find(peer)?.Watermark.Mark ?? default
             ),
-            OnTestimony = (peer, lineage, testimony) =>
+            OnLogReport = (peer, lineage, report) =>
                 Core.RollbackDetector.Receive(
                     peer,
-                    testimony,
+                    report,
                     sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
                 ),
             LacksWritesOf = lineage => storage.FirstWrite.LacksWritesOf(lineage, storage.Rows.Applied),

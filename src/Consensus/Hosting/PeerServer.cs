@@ -90,7 +90,7 @@ internal sealed partial class PeerServer(
         try
         {
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
-            await served.RespondAsync(new(Frame.Welcome(ExchangeTestimonies(hello, protocol))));
+            await served.RespondAsync(new(Frame.Welcome(ExchangeLogReports(hello, protocol))));
             served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
             while (await served.ReadAsync() is { } frame)
@@ -193,19 +193,19 @@ internal sealed partial class PeerServer(
     }
 
     /// <summary>
-    /// Takes the caller's testimony, and builds the welcome with this node's. A testimony says how far its sender has
+    /// Takes the caller's log report, and builds the welcome with this node's. A log report says how far its sender has
     /// seen the receiver's log reach. A receiver that has less learns that its folder was rolled back.
     /// </summary>
-    private Frame.WelcomeBody ExchangeTestimonies(in Frame.HelloBody hello, ushort protocol)
+    private Frame.WelcomeBody ExchangeLogReports(in Frame.HelloBody hello, ushort protocol)
     {
-        identity.OnTestimony?.Invoke(hello.From, hello.Lineage, hello.Testimony);
+        identity.OnLogReport?.Invoke(hello.From, hello.Lineage, hello.LogReport);
         return new Frame.WelcomeBody(
             clocks.WallClockMs,
             protocol,
             identity.StateVersion,
             identity.Lineage(),
             clocks.ClusterTimeMs,
-            identity.TestimonyFor(hello.From)
+            identity.LogReportFor(hello.From)
         );
     }
 

@@ -66,9 +66,7 @@ internal readonly record struct SegmentHeader(
     public static int? NewerVersion(ReadOnlySpan<byte> source)
     {
         var isIntact =
-            source.Length >= Bytes
-            && source.StartsWith(Magic)
-            && SmallFile.HasValidChecksum(source[..Bytes]);
+            source.Length >= Bytes && source.StartsWith(Magic) && SmallFile.HasValidChecksum(source[..Bytes]);
         if (!isIntact)
         {
             return null;

@@ -47,7 +47,10 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
         }
 
         var reader = SpanReader.OfUntrusted(bytes.AsSpan(Magic.Length));
-        var isValid = bytes.AsSpan().StartsWith(Magic) && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes)) && reader.I64() == Version;
+        var isValid =
+            bytes.AsSpan().StartsWith(Magic)
+            && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
+            && reader.I64() == Version;
         return isValid ? new SyncedUpTo(reader.I64(), reader.U64(), reader.I64()) : null;
     }
 

@@ -234,10 +234,7 @@ internal static class ForwardingFrames
             return new Proposal.Done(
                 response switch
                 {
-                    Response.Replayed => new Outcome.Replayed(
-                        reader.I64(),
-                        OutcomeCodec.Decode(reader.LongSlice())
-                    ),
+                    Response.Replayed => new Outcome.Replayed(reader.I64(), OutcomeCodec.Decode(reader.LongSlice())),
                     Response.KeyReused => new Outcome.KeyReused(reader.I64()),
                     _ => OutcomeCodec.Decode(reader.LongSlice()),
                 },

@@ -20,9 +20,9 @@ internal static partial class Frame
     /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
     /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
     /// <param name="Lineage">The times of the first and last write of the caller's history, and its id.</param>
-    /// <param name="Testimony">A committed entry, and how far the caller has seen the other node's log reach.</param>
+    /// <param name="LogReport">A committed entry, and how far the caller has seen the other node's log reach.</param>
     /// <remarks>
-    /// The lineage lets two nodes detect that they have different histories. The testimony lets the receiver detect
+    /// The lineage lets two nodes detect that they have different histories. The log report lets the receiver detect
     /// that its folder was rolled back.
     /// </remarks>
     public readonly record struct HelloBody(
@@ -35,7 +35,7 @@ internal static partial class Frame
         long Configuration,
         int StateVersion,
         Lineage Lineage = default,
-        Testimony Testimony = default
+        LogReport LogReport = default
     );
 
     /// <summary>The called node's response to a hello.</summary>
@@ -47,14 +47,14 @@ internal static partial class Frame
     /// Its cluster time (the clock that one wrong machine does not move), if two wall clocks have agreed with it;
     /// otherwise 0.
     /// </param>
-    /// <param name="Testimony">What it knows of the caller's log.</param>
+    /// <param name="LogReport">What it knows of the caller's log.</param>
     public readonly record struct WelcomeBody(
         long Clock,
         ushort Protocol,
         int StateVersion,
         Lineage Lineage = default,
         long Time = 0,
-        Testimony Testimony = default
+        LogReport LogReport = default
     );
 
     public static byte[] Hello(in HelloBody hello)
@@ -74,7 +74,7 @@ internal static partial class Frame
         body.I64(hello.Lineage.FirstWriteTime);
         body.I64(hello.Lineage.LastWriteTime);
         body.I64(hello.Lineage.EntriesBeforeFirstWrite);
-        foreach (var number in TrailerOf(hello.Lineage, hello.Testimony))
+        foreach (var number in TrailerOf(hello.Lineage, hello.LogReport))
         {
             body.I64(number);
         }
@@ -116,8 +116,8 @@ internal static partial class Frame
             StateVersion = reader.U16(),
             Lineage = ReadLineage(ref reader),
         };
-        var (historyId, testimony) = ReadTrailer(ref reader);
-        return hello with { Lineage = hello.Lineage with { HistoryId = historyId }, Testimony = testimony };
+        var (historyId, report) = ReadTrailer(ref reader);
+        return hello with { Lineage = hello.Lineage with { HistoryId = historyId }, LogReport = report };
     }
 
     public static byte[] Welcome(in WelcomeBody welcome) =>
@@ -131,7 +131,7 @@ internal static partial class Frame
                 welcome.Lineage.LastWriteTime,
                 welcome.Lineage.EntriesBeforeFirstWrite,
                 welcome.Time,
-                .. TrailerOf(welcome.Lineage, welcome.Testimony),
+                .. TrailerOf(welcome.Lineage, welcome.LogReport),
             ]
         );
 
@@ -146,8 +146,8 @@ internal static partial class Frame
             // An older node's welcome ends before this field.
             Time: reader.Remaining > 0 ? reader.I64() : 0
         );
-        var (historyId, testimony) = ReadTrailer(ref reader);
-        return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
+        var (historyId, report) = ReadTrailer(ref reader);
+        return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, LogReport = report };
     }
 
     /// <summary>Reads the lineage's three numbers. Protocols up to 7 send none, which gives an empty lineage.</summary>
@@ -155,22 +155,22 @@ internal static partial class Frame
         reader.Remaining >= 3 * sizeof(long) ? new Lineage(reader.I64(), reader.I64(), reader.I64()) : default;
 
     /// <summary>
-    /// The optional end of both frames: the history's id and the testimony; empty if neither is known. Nodes before
+    /// The optional end of both frames: the history's id and the log report; empty if neither is known. Nodes before
     /// version 0.4.0 neither send nor read it.
     /// </summary>
-    private static long[] TrailerOf(Lineage lineage, Testimony testimony) =>
-        lineage.HistoryId == 0 && testimony == default
+    private static long[] TrailerOf(Lineage lineage, LogReport report) =>
+        lineage.HistoryId == 0 && report == default
             ? []
             :
             [
                 unchecked((long)lineage.HistoryId),
-                testimony.Committed.Term,
-                testimony.Committed.Index,
-                testimony.Seen.Term,
-                testimony.Seen.Index,
+                report.Committed.Term,
+                report.Committed.Index,
+                report.Seen.Term,
+                report.Seen.Index,
             ];
 
-    private static (ulong HistoryId, Testimony Testimony) ReadTrailer(ref SpanReader reader)
+    private static (ulong HistoryId, LogReport LogReport) ReadTrailer(ref SpanReader reader)
     {
         if (reader.Remaining < 5 * sizeof(long))
         {
@@ -179,6 +179,6 @@ internal static partial class Frame
 
         var historyId = reader.U64();
         var committed = new LogMark(reader.I64(), reader.I64());
-        return (historyId, new Testimony(committed, Seen: new LogMark(reader.I64(), reader.I64())));
+        return (historyId, new LogReport(committed, Seen: new LogMark(reader.I64(), reader.I64())));
     }
 }

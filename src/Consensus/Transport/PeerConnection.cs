@@ -259,20 +259,20 @@ internal sealed partial class PeerConnection(
             identity.Configuration(),
             identity.StateVersion,
             identity.Lineage(),
-            // The testimony: how far this node has seen the other's log reach, by which that detects a rollback.
-            identity.TestimonyFor(to.Id)
+            // The log report: how far this node has seen the other's log reach, by which that detects a rollback.
+            identity.LogReportFor(to.Id)
         );
 
     /// <summary>
     /// Passes on what the handshake has shown: a working address, the other node's wall clock and cluster time, and its
-    /// testimony about this node's log. <paramref name="helloSentAt"/> is the timestamp of the hello.
+    /// log report about this node's log. <paramref name="helloSentAt"/> is the timestamp of the hello.
     /// </summary>
     private void AcceptWelcome(PeerSocket socket, Frame.WelcomeBody welcome, long helloSentAt)
     {
         _lastRejection = null;
         host.RecordSuccess(socket.Remote);
         clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
-        identity.OnTestimony?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
+        identity.OnLogReport?.Invoke(to.Id, welcome.Lineage, welcome.LogReport);
         onWelcome(welcome);
     }
 

@@ -29,13 +29,13 @@ internal readonly record struct PeerIdentity(
     public Func<Lineage, bool> LacksWritesOf { get; init; } = static _ => false;
 
     /// <summary>
-    /// Returns the testimony for the named node: how far this node has seen its log reach. From it, that node can
+    /// Returns the log report for the named node: how far this node has seen its log reach. From it, that node can
     /// detect that its folder was rolled back.
     /// </summary>
-    public Func<string, Testimony> TestimonyFor { get; init; } = static _ => default;
+    public Func<string, LogReport> LogReportFor { get; init; } = static _ => default;
 
-    /// <summary>Called with another node's name, its lineage, and its testimony about this node's log.</summary>
-    public Action<string, Lineage, Testimony>? OnTestimony { get; init; }
+    /// <summary>Called with another node's name, its lineage, and its log report about this node's log.</summary>
+    public Action<string, Lineage, LogReport>? OnLogReport { get; init; }
 
     /// <summary>
     /// Called with the lineage of a node whose snapshot is about to be installed, so that this node adopts it.

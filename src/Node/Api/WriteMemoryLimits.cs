@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Api;
 /// <remarks>
 /// Four things have a budget each: the keys that one revision removes, very long keys, leases, and the guards of locks.
 /// The leader calls the <c>Reject</c> methods before it proposes a write. They inspect the encoded transaction with
-/// <c>Growth</c>. A removal that fits, but is large, is proposed by <see cref="ProposeLargeRemovalAsync"/>.
+/// <see cref="KeyMemoryEstimate"/>. A removal that fits, but is large, goes to <see cref="ProposeLargeRemovalAsync"/>.
 /// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class WriteMemoryLimits
@@ -74,7 +74,7 @@ internal sealed class WriteMemoryLimits
     /// </summary>
     public ReadOnlyMemory<byte> TransactionIfForwardable(RequestContext request, ReadOnlyMemory<byte> transaction) =>
         transaction.IsEmpty
-        || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
+        || KeyMemoryEstimate.Of(transaction.Span).OfLongKeys > 0
         || RejectTtl(request, transaction.Span) is not null
             ? default
             : transaction;
@@ -115,7 +115,7 @@ internal sealed class WriteMemoryLimits
     {
         var node = request.Node;
         // Without the store, this skips the search for removed keys, and counts only the very long ones.
-        var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _keyMemoryOfLeases, MaxKeyBytes);
+        var keys = KeyMemoryEstimate.Of(transaction, mayRemove ? node.Store : null, _keyMemoryOfLeases, MaxKeyBytes);
         if (keys.ToRemove > MaxKeyBytes)
         {
             return new Problem(
@@ -133,7 +133,7 @@ internal sealed class WriteMemoryLimits
     /// Whether a write removes so many keys that it must not share a log entry with other large removals.
     /// </summary>
     public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>
-        Growth.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovalsPerBudget);
+        KeyMemoryEstimate.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovalsPerBudget);
 
     /// <summary>Proposes large removals one at a time, because all keys of one entry are in memory together.</summary>
     /// <param name="node">This node, which leads.</param>

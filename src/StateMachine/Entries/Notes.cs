@@ -57,7 +57,10 @@ public static class Notes
     {
         byte[] key = [.. IdOffsetKeyPrefix, .. new byte[sizeof(long)]];
         BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(IdOffsetKeyPrefix.Length), offset);
-        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfIdOffset, Transaction.Of(new Operation.Get(Table, key)));
+        return EntryCodec.EncodeTransactionWithFormat(
+            EntryFormats.OfIdOffset,
+            Transaction.Of(new Operation.Get(Table, key))
+        );
     }
 
     /// <summary>Encodes the transaction after which generated keys have the id offset.</summary>

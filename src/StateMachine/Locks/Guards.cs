@@ -187,7 +187,10 @@ internal sealed class Guards
 
         if (!guarded.ByLength.TryGetValue(prefix.Length, out var prefixes))
         {
-            guarded.ByLength.Add(prefix.Length, prefixes = new Dictionary<byte[], SortedSet<string>>(KeysByBytes.Instance));
+            guarded.ByLength.Add(
+                prefix.Length,
+                prefixes = new Dictionary<byte[], SortedSet<string>>(KeysByBytes.Instance)
+            );
         }
 
         if (!prefixes.TryGetValue(prefix, out var locks))

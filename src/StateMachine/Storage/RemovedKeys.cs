@@ -107,7 +107,11 @@ internal sealed class RemovedKeys
     {
         lock (_gate)
         {
-            ReplaceSamples(_samples.Where(key => KeysByBytes.Instance.Compare(key, first) < 0 || KeysByBytes.Instance.Compare(key, last) > 0));
+            ReplaceSamples(
+                _samples.Where(key =>
+                    KeysByBytes.Instance.Compare(key, first) < 0 || KeysByBytes.Instance.Compare(key, last) > 0
+                )
+            );
             _hasNew = _samples.Count >= MinSamples;
         }
     }

@@ -26,9 +26,7 @@ internal sealed partial class RowReader
     public IReadOnlyList<string> Tables()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var tables = new SortedSet<byte[]>(
-            KeysByBytes.Instance
-        );
+        var tables = new SortedSet<byte[]>(KeysByBytes.Instance);
         // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);
         Collect(Family.History, tables);

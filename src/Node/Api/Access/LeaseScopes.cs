@@ -102,8 +102,7 @@ internal sealed class LeaseScopes
 
     // Whether all members understand a user's name as a lease's creator. Earlier versions would read it as a scope that
     // the user lacks.
-    private static bool CanRecordUserNames(NodeServices node) =>
-        Writable.At(node.Consensus.StateVersion).LeaseCreators;
+    private static bool CanRecordUserNames(NodeServices node) => Writable.At(node.Consensus.StateVersion).LeaseCreators;
 
     // Scope.Read returns an error, so null means that the text is a valid scope.
     private static bool CoversScopes(Caller caller, ImmutableArray<string> scopes) =>

@@ -85,7 +85,11 @@ internal static class ProposalPath
     }
 
     /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
-    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
+    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(
+        RequestContext request,
+        ReadOnlyMemory<byte> transaction,
+        Deadline deadline
+    ) =>
         WriteWorkLimits.ExamineRemovalAsync(
             request,
             () => WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: true),

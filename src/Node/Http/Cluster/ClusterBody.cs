@@ -66,7 +66,7 @@ internal sealed record ClusterMemberBody(
     [Described("The newest entry format that it can apply; null until it has reported that to this node.")]
     [property: JsonIgnore(Condition = Never)]
         int? StateVersion,
-    [Described("Its disk space, as last reported; only the leader knows.")] RoomBody? Disk,
+    [Described("Its disk space, as last reported; only the leader knows.")] MemberDiskBody? Disk,
     [Described(
         "A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise."
     )]
@@ -74,7 +74,7 @@ internal sealed record ClusterMemberBody(
 );
 
 /// <summary>A member's free disk space, and whether its disk is low.</summary>
-internal sealed record RoomBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
+internal sealed record MemberDiskBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
 
 /// <summary>A snapshot transfer: the log index of the snapshot, and how many of its bytes are transferred.</summary>
 internal sealed record SnapshotBody(

@@ -98,17 +98,19 @@ internal static class ReplicaFrames
         {
             var kind = (ReplicaResponseKind)reader.U8();
             var completeness = (Completeness)reader.U8();
-            responses[at] = new ReplicaResponse(kind, reader.LongBytes())
-            {
-                Completeness = completeness,
-            };
+            responses[at] = new ReplicaResponse(kind, reader.LongBytes()) { Completeness = completeness };
         }
 
         return (gossipState, responses);
     }
 
     /// <summary>Writes all that precedes the items but the checksum, and returns the writer of the rest.</summary>
-    private static SpanWriter WritePrefix(byte[] frame, FrameKind kind, scoped ReadOnlySpan<byte> gossipState, int count)
+    private static SpanWriter WritePrefix(
+        byte[] frame,
+        FrameKind kind,
+        scoped ReadOnlySpan<byte> gossipState,
+        int count
+    )
     {
         var body = Frame.WriteHead(frame, kind);
         _ = body.Take(Frame.ChecksumLength);

@@ -172,7 +172,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         if (postponedTables.Length > 0)
         {
             // This marker tells the node that rows are missing, and the time of the backup that has them.
-            SmallFile.Replace(LocalDisk.Instance, 
+            SmallFile.Replace(
+                LocalDisk.Instance,
                 Path.Combine(dataFolder, LocalReplicaManager.RowsLaterName),
                 BitConverter.GetBytes(chain.Backups[^1].Header.CreatedAt.UtcTicks)
             );

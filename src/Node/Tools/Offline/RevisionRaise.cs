@@ -195,8 +195,7 @@ internal static class RevisionRaise
     /// Whether the new cluster is certain not to reuse a fence or a lease id of the old one. That needs a raised
     /// revision, or a state version whose nodes add the offset to their ids.
     /// </summary>
-    public static bool KeepsIdsApart(bool raises, int stateVersion) =>
-        raises || Writable.At(stateVersion).IdOffset;
+    public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || Writable.At(stateVersion).IdOffset;
 
     // The encoded transactions to apply. Without a raise, they set the offset that is added to revisions to make ids.
     // With one, they reset that offset and raise the revision.

@@ -47,7 +47,8 @@ internal sealed record BackupEncryption(string RecipientsFile, string DataFolder
 
     /// <summary>Records the keys of a full backup that has been stored.</summary>
     public void RecordFullBackup(AgeRecipients recipients) =>
-        SmallFile.Replace(LocalDisk.Instance, 
+        SmallFile.Replace(
+            LocalDisk.Instance,
             FingerprintFile,
             System.Text.Encoding.ASCII.GetBytes(recipients.Fingerprint)
         );

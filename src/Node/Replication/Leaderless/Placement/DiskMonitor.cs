@@ -158,8 +158,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     }
 
     /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
-    private bool AllMembersKnowFullFlag() =>
-        Writable.At(services.Layouts.Rows.StateVersion).FullDisks;
+    private bool AllMembersKnowFullFlag() => Writable.At(services.Layouts.Rows.StateVersion).FullDisks;
 
     /// <summary>
     /// Whether a member was removed and has joined again under the same name. Its removal set <c>IsLeaving</c> and the

@@ -56,9 +56,7 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         var losses = ImmutableArray.CreateBuilder<AcceptedLoss>();
         for (var left = reader.I64(); left > 0; left--)
         {
-            losses.Add(
-                new AcceptedLoss(reader.I64(), reader.I64(), reader.ShortText(), reader.U64(), reader.I64())
-            );
+            losses.Add(new AcceptedLoss(reader.I64(), reader.I64(), reader.ShortText(), reader.U64(), reader.I64()));
         }
 
         return losses.DrainToImmutable();

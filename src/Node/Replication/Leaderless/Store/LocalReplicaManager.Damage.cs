@@ -100,7 +100,11 @@ internal sealed partial class LocalReplicaManager
     {
         if (failed.Fault == StorageFault.Corrupt)
         {
-            SmallFile.Replace(LocalDisk.Instance, Path.Combine(options.Data, LocalReplica.FolderName, DamagedName), "damaged\n"u8);
+            SmallFile.Replace(
+                LocalDisk.Instance,
+                Path.Combine(options.Data, LocalReplica.FolderName, DamagedName),
+                "damaged\n"u8
+            );
         }
 
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);

@@ -18,4 +18,4 @@ internal readonly record struct LogMark(long Term, long Index)
 /// <param name="Seen">
 /// The latest term in which the sender saw the receiver, and the last committed index that the receiver had.
 /// </param>
-internal readonly record struct Testimony(LogMark Committed, LogMark Seen);
+internal readonly record struct LogReport(LogMark Committed, LogMark Seen);
