@@ -44,6 +44,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose entries begin <see cref="Timelines"/>.</summary>
     public const byte OfTimelines = 7;
 
+    /// <summary>The oldest format that has secondary indexes.</summary>
+    public const byte OfIndexes = 7;
+
     /// <summary>The oldest format that has the leases of etcd's API, whose ids a client may choose.</summary>
     public const byte OfChosenLeases = 4;
 

@@ -49,4 +49,10 @@ public enum FailureKind : byte
     /// site has caught up with the others.
     /// </summary>
     TooManyOrigins = 14,
+
+    /// <summary>Two rows would have the same values in a unique index; the detail is the index's name.</summary>
+    UniqueViolation = 15,
+
+    /// <summary>An index can't be created as it is specified.</summary>
+    IndexConflict = 16,
 }

@@ -34,7 +34,7 @@ public interface IChangeIterator : IDisposable
     /// <summary>The leader's timestamp, in microseconds since 1970 (UTC).</summary>
     long Time { get; }
 
-    /// <summary>How many changes it has in all; at least 1.</summary>
+    /// <summary>How many changes it has in all, with those of indexes that do not appear.</summary>
     long Count { get; }
 
     /// <summary>
@@ -57,6 +57,16 @@ public interface IChangeIterator : IDisposable
     /// it before the first move.
     /// </summary>
     bool ShowsRanges
+    {
+        get => false;
+        set { }
+    }
+
+    /// <summary>
+    /// Whether the changes of indexes and their entries appear, which only a backup needs. Set it before the first
+    /// move.
+    /// </summary>
+    bool ShowsIndexes
     {
         get => false;
         set { }

@@ -62,6 +62,9 @@ public static class SystemTables
     /// </summary>
     public const string Placement = "$placement";
 
+    /// <summary>The secondary indexes of each table, by the table's name. No caller can read it.</summary>
+    public const string Indexes = "$indexes";
+
     /// <summary>The media type of their rows.</summary>
     public const string ContentType = "application/json";
 
@@ -70,4 +73,10 @@ public static class SystemTables
 
     /// <summary>Whether a name, in UTF-8, is that of such a table.</summary>
     internal static bool IsSystem(ReadOnlySpan<byte> table) => table[0] == '$';
+
+    /// <summary>What the names of <see cref="Indexes"/> and of all tables of entries begin with.</summary>
+    internal static ReadOnlySpan<byte> IndexPrefix => "$index"u8;
+
+    /// <summary>The table with the entries of an index.</summary>
+    internal static string EntriesOf(long index) => FormattableString.Invariant($"$index.{index}");
 }

@@ -11,6 +11,7 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
@@ -45,6 +46,9 @@ public sealed class LimitsPageTests
         ["changes of the leader that a session token outlasts"] = Timelines.MaxCount,
         ["name of a table"] = FieldLimits.MaximumTableLength,
         ["columns of a table"] = TableDefinition.MaxColumns,
+        ["indexes of a table"] = TableIndex.MaxPerTable,
+        ["columns of an index"] = TableIndex.MaxColumns,
+        ["part of a value that an index sorts by"] = IndexValue.MaxOrderedLength,
         ["`--on` scopes of a token"] = TokenPut.MaxScopes,
         ["callers that a node keeps balances for"] = CallerAccounts.MaxCapacity,
         ["issuers of a cluster"] = IssuerDirectory.MaxIssuers,

@@ -144,6 +144,15 @@ internal enum ProblemCode
     /// <summary>No more members fit.</summary>
     TooManyMembers,
 
+    /// <summary>The table has no index of that name.</summary>
+    NoSuchIndex,
+
+    /// <summary>The index is still being built, or has failed.</summary>
+    IndexNotReady,
+
+    /// <summary>Two rows would have the same values in a unique index.</summary>
+    UniqueViolation,
+
     /// <summary>A bug in the node.</summary>
     Internal,
 }
@@ -190,6 +199,9 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// if the cluster has applied none.
     /// </summary>
     public (long Number, string? Hash)? LastUpload { get; init; }
+
+    /// <summary>The index that does not allow the change; null otherwise.</summary>
+    public string? Index { get; init; }
 
     /// <summary>The disks that a 507 names; empty otherwise.</summary>
     public IReadOnlyList<FullDisk> FullDisks { get; init; } = [];

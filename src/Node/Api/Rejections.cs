@@ -33,6 +33,7 @@ internal static class Rejections
             {
                 Revision = fenced.Revision,
             },
+            Outcome.Failed { Kind: FailureKind.UniqueViolation } failed => IndexChecks.Violated(failed),
             Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
             {
                 Revision = failed.Revision,
@@ -128,6 +129,7 @@ internal static class Rejections
             FailureKind.NotHome or FailureKind.TooManyOrigins => ProblemCode.NotHome,
             FailureKind.ConflictOpen => ProblemCode.ConflictOpen,
             FailureKind.QuotaExceeded => ProblemCode.QuotaExceeded,
+            FailureKind.IndexConflict => ProblemCode.TableConflict,
             FailureKind.ResultTooLarge => ProblemCode.TooLarge,
             FailureKind.LeaseExists or FailureKind.NotANumber or FailureKind.NotAnObject or FailureKind.OutOfRange =>
                 ProblemCode.Conflict,

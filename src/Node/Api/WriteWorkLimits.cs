@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -141,6 +142,8 @@ internal static class WriteWorkLimits
         Deadline deadline
     )
     {
+        request.Work = Math.Max(request.Work, WorkOfIndexes(request.Node.Store, inputs));
+
         // Unconditional puts and deletes are quick, and need no measurement.
         if (inputs.All(static input => IsPlain(input) && !input.Then.Any(IsGet)))
         {
@@ -200,6 +203,29 @@ internal static class WriteWorkLimits
         // one row of 1 KiB cost 3 KiB (ChangedBytes). If they are rejected, they cost only the 1 KiB that the
         // measurement has read (RewrittenBytes).
         request.ChargeRows(work.ExaminedBytes, isRejected ? work.RewrittenBytes : work.ChangedBytes);
+    }
+
+    /// <summary>The entries of a short row cost more than its bytes, and each operation may change them.</summary>
+    private static long WorkOfIndexes(IStateMachine store, IReadOnlyList<TransactionInput> inputs)
+    {
+        var entries = 0L;
+        for (var at = 0; at < inputs.Count; at++)
+        {
+            entries += Math.Max(EntriesOf(store, inputs[at].Then), EntriesOf(store, inputs[at].Else));
+        }
+
+        return entries * TransactionWork.OfIndexEntry * BytesPerRow;
+    }
+
+    private static int EntriesOf(IStateMachine store, ImmutableArray<OperationInput> branch)
+    {
+        var entries = 0;
+        foreach (var operation in branch)
+        {
+            entries += IsGet(operation) ? 0 : store.IndexCountOf(operation.Parsed.Table);
+        }
+
+        return entries;
     }
 
     private static bool IsGet(OperationInput operation) => operation.Parsed is Operation.Get;

@@ -188,6 +188,8 @@ internal sealed partial class NodeHost(
             await consensus.StartAsync();
             leases.Start();
             await using var tokens = new TokenSweep(api.Node);
+            await using var indexes = new IndexBuilder(api.Node);
+            indexes.Start();
             await using var issuerKeys = new KeyRefreshLoop(api.Node);
             await using var retention = new HistoryRetention(
                 new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },

@@ -239,6 +239,7 @@ internal sealed partial class Call
             problem.OldestRevision,
             problem.LastUpload?.Number,
             Hash: problem.LastUpload is { } upload ? new LastUploadHash(upload.Hash) : null,
+            problem.Index,
             Disks: problem.FullDisks.Count > 0 ? problem.FullDisks : null,
             TraceId: NodeTrace.Current is { } trace ? trace.TraceId.ToHexString() : null
         );

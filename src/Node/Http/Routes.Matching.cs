@@ -1,6 +1,7 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.SignIn;
@@ -19,6 +20,7 @@ internal static partial class Routes
     private const string MemberRoot = "/v1/members/";
     private const string TableRoot = "/v1/tables/";
     private const string RowsPart = "/rows";
+    private const string IndexesPart = "/indexes/";
     private const string HoldersPart = "/holders/";
 
     /// <summary>Finds a request's route and passes the request to it.</summary>
@@ -99,6 +101,8 @@ internal static partial class Routes
                 return _table;
             case RowsPart:
                 return _tableRows;
+            case "/indexes":
+                return _indexes;
             case "/copies":
                 return _tableReplicas;
             case "/placement":
@@ -115,6 +119,12 @@ internal static partial class Routes
         {
             call.SetPathParts(table, keyStart: tableEnd + RowsPart.Length + 1);
             return rest[RowsPart.Length] == '/' ? _tableRow : null;
+        }
+
+        if (rest.StartsWith(IndexesPart, StringComparison.Ordinal))
+        {
+            call.SetPathParts(table, keyStart: tableEnd + IndexesPart.Length);
+            return call.KeyText.EndsWith(IndexEndpoint.Verify, StringComparison.Ordinal) ? _indexVerify : _index;
         }
 
         return null;

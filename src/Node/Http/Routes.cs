@@ -3,6 +3,7 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Http.Feeds;
+using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
@@ -98,6 +99,34 @@ internal static partial class Routes
         RightToWrite = Permissions.Write,
         CheckScope = EarlyRejection.CheckRow,
     };
+
+    private static readonly Route _indexes = new(
+        "/v1/tables/{table}/indexes",
+        Get(IndexEndpoint.ListAsync, IndexSpec.List)
+    )
+    {
+        RightToRead = Permissions.Read,
+        CheckScope = EarlyRejection.CheckTable,
+    };
+
+    private static readonly Route _index = new(
+        "/v1/tables/{table}/indexes/{index}",
+        Get(IndexEndpoint.GetAsync, IndexSpec.Get),
+        Put(Audited.As("index.define", IndexEndpoint.PutAsync), IndexSpec.Put),
+        Delete(Audited.As("index.drop", IndexEndpoint.DeleteAsync), IndexSpec.Delete)
+    )
+    {
+        RightToRead = Permissions.Read,
+        CheckScope = EarlyRejection.CheckTable,
+    };
+
+    private static readonly Route _indexVerify = new(
+        "/v1/tables/{table}/indexes/{index}/verify",
+        Post(IndexEndpoint.VerifyAsync, IndexSpec.Verify) with
+        {
+            Kind = RequestKind.Read,
+        }
+    );
 
     private static readonly Route _tableReplicas = new(
         "/v1/tables/{table}/copies",
@@ -325,6 +354,9 @@ internal static partial class Routes
             _table,
             _tableRows,
             _tableRow,
+            _indexes,
+            _index,
+            _indexVerify,
             _tableReplicas,
             _tablePlacement,
             _tableHolders,

@@ -1,13 +1,20 @@
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// The fast path for most writes: applies a command straight from the entry's bytes to the rows, without an overlay or
-/// a copy of the value. It never rejects a command. If a lease, a quota, another site or a system table could affect
-/// the result, the command runs as an <see cref="Operation"/> instead.
+/// a copy of the value. It never rejects a command. If a lease, a quota, an index, another site or a system table
+/// could affect the result, the command runs as an <see cref="Operation"/> instead.
 /// </summary>
-internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas quotas, SharedTables shared)
+internal sealed class DirectWrites(
+    IRowChanges rows,
+    ChangeList changes,
+    Quotas quotas,
+    SharedTables shared,
+    IndexedTables indexed
+)
 {
     /// <summary>
     /// Whether a command can use the fast path. The caller must just have looked up the command's row, whose metadata
@@ -17,6 +24,7 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
         current.Lease == 0
         && !SystemTables.IsSystem(command.Table)
         && !shared.Has(command.Table)
+        && !indexed.Has(command.Table)
         && command.Kind switch
         {
             CommandKind.Put => !quotas.Any || quotas.Fits(rows, current, command),

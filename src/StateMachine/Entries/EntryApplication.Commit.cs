@@ -23,6 +23,10 @@ internal sealed partial class EntryApplication
     {
         // 1. Add the changes that follow from the transaction's own.
         AddLeaseEndsAndVersionRecords(position, overlay, isStamped, ref cleared);
+        if (_indexed.Any)
+        {
+            _indexed.Maintain(overlay, cleared?.Table);
+        }
 
         // 2. If the transaction asks for it, raise the floor (the oldest readable revision), and jump ahead to a
         // higher revision number. Such a jump creates a revision even if no row changes.

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
@@ -14,6 +15,7 @@ internal sealed partial class EntryApplication
     // The key prefixes that can be written only with the fence of a lock.
     private readonly Guards _guards = new();
     private readonly Quotas _quotas = new();
+    private readonly IndexedTables _indexed = new();
 
     // The tables that are shared with other sites.
     private readonly SharedTables _shared = new();
@@ -49,6 +51,8 @@ internal sealed partial class EntryApplication
     /// <summary>The leases that the last entry created or ended, in order.</summary>
     public IReadOnlyList<LeaseEvent> LeaseEvents => _leaseEvents;
 
+    public int IndexCountOf(string table) => _indexed.CountOf(table);
+
     /// <summary>The last changes that concern other sites, in a store that was opened at a revision.</summary>
     public SiteRevisions SiteRevisionsSince(long opened) =>
         new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)));
@@ -67,6 +71,12 @@ internal sealed partial class EntryApplication
         {
             _quotas.Update(tables.Key, tables.Value);
             _shared.OnTableChanged(tables.Key, tables.Value);
+        }
+
+        using var indexes = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Indexes), [], [], descending: false);
+        while (indexes.Next())
+        {
+            _indexed.OnChanged(indexes.Key, indexes.Value);
         }
 
         using var sites = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Sites), [], [], descending: false);
@@ -107,6 +117,9 @@ internal sealed partial class EntryApplication
                 break;
             case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
                 TokenChanges++;
+                break;
+            case SystemTables.Indexes:
+                _indexed.OnChanged(row.Id.Key, row.Value.Span);
                 break;
             case SystemTables.Placement:
                 _placementChanges++;

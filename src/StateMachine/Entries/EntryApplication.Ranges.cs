@@ -22,6 +22,12 @@ internal sealed partial class EntryApplication
         // A condition is false, so the range stays. Only the changes of the else branch are written.
         if (!first.Succeeded)
         {
+            // Older entries must keep their effect, so this branch is checked only against unique indexes.
+            if (FindViolation(position, overlay) is { } violation)
+            {
+                return violation;
+            }
+
             Commit(ref position, overlay);
             return first with { Revision = position.Revision };
         }
@@ -61,6 +67,22 @@ internal sealed partial class EntryApplication
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
         return WithRangeResult(first, position.Revision, size.Rows);
+    }
+
+    /// <summary>
+    /// Removes the entries of indexes that the last transaction has dropped or failed. A revision can clear only one
+    /// range, so each gets its own.
+    /// </summary>
+    private void ClearAbandonedEntries(ref AppliedPosition position)
+    {
+        while (_indexed.Abandoned.TryDequeue(out var name))
+        {
+            var table = Encoding.UTF8.GetBytes(name);
+            if (_rows.SizeOf(table) is { Rows: > 0 } size)
+            {
+                Commit(ref position, new Overlay(_rows, position), new RangeRemoval(table, KeyRange.All, size));
+            }
+        }
     }
 
     /// <summary>Appends the number of removed rows to the results of the accompanying operations.</summary>

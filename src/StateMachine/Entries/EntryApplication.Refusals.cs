@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
@@ -8,8 +9,8 @@ namespace RaftCluster.StateMachine;
 // size limits of tables, and _shared the tables that are shared with other sites.
 internal sealed partial class EntryApplication
 {
-    // Returns a failure if the changes break the rules of a shared table or exceed a quota; otherwise null. Such a
-    // failure is not that of any single operation, so it has -1 as the operation's index.
+    // Returns a failure if the changes break the rules of a shared table, a unique index or a quota; otherwise null.
+    // Such a failure is not that of any single operation, so it has -1 as the operation's index.
     private Outcome.Failed? FindRejection(in AppliedPosition position, Overlay overlay)
     {
         if (_shared.Any && LocalWrites.Reject(overlay, _shared) is var (kind, reason))
@@ -17,8 +18,13 @@ internal sealed partial class EntryApplication
             return new Outcome.Failed(position.Revision, kind, Operation: -1, reason);
         }
 
-        return CheckQuotas(position, overlay);
+        return FindViolation(position, overlay) ?? CheckQuotas(position, overlay);
     }
+
+    private Outcome.Failed? FindViolation(in AppliedPosition position, Overlay overlay) =>
+        _indexed.Any && UniqueCheck.Of(overlay, _indexed) is { } index
+            ? new Outcome.Failed(position.Revision, FailureKind.UniqueViolation, Operation: -1, index.Name)
+            : null;
 
     /// <summary>
     /// Returns a failure if the transaction's changes would exceed a table's quota; otherwise null. A table without a

@@ -13,7 +13,7 @@ namespace RaftCluster.StateMachine;
 /// <code>
 /// Commit        writes an overlay's changes as one revision
 /// DerivedState  caches of system tables, such as _guards (keys that locks protect), _quotas and _shared
-/// Refusals      FindRejection checks quotas and the rules of shared tables
+/// Refusals      FindRejection checks quotas, unique indexes and the rules of shared tables
 /// Ranges        Clear removes a whole range at once
 /// Sites         MergeChanges applies the changes of another site
 /// Imports       Import replays the revisions of another store
@@ -39,7 +39,7 @@ internal sealed partial class EntryApplication
     {
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
-        _direct = new DirectWrites(rows, _changes, _quotas, _shared);
+        _direct = new DirectWrites(rows, _changes, _quotas, _shared, _indexed);
         LoadDerivedState(rows);
     }
 
@@ -98,6 +98,7 @@ internal sealed partial class EntryApplication
                     ? RunFramed(ref position, transaction, frame)
                     : Run(ref position, transaction, fences: [])
             );
+            ClearAbandonedEntries(ref position);
         }
 
         if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)
@@ -254,7 +255,7 @@ internal sealed partial class EntryApplication
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
         Notes.ApplyIfNote(_rows, transaction);
         var overlay = new Overlay(_rows, position);
-        var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared);
+        var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared, _indexed);
         if (outcome is not Outcome.Transacted transacted)
         {
             return outcome;

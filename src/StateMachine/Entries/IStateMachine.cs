@@ -69,6 +69,9 @@ public interface IStateMachine : IDisposable
     /// </summary>
     bool HasHomes => false;
 
+    /// <summary>How many indexes a write of a table's row must maintain. Safe from any thread.</summary>
+    int IndexCountOf(string table) => 0;
+
     /// <summary>When it last changed what concerns other sites. Safe from any thread.</summary>
     SiteRevisions SiteRevisions => new(Applied.Revision, Applied.Revision, Applied.Revision);
 

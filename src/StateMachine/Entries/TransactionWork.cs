@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.StateMachine;
 
@@ -19,6 +20,9 @@ public sealed class TransactionWork(IRowReader rows)
 {
     /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
     public const long Maximum = 1_000_000;
+
+    /// <summary>The work of changing one entry of an index.</summary>
+    public const int OfIndexEntry = 16;
 
     /// <summary>A removal of this many rows already runs alone, so counting further would change nothing.</summary>
     private const int MaxRemovalWork = 1 << 17;
@@ -271,13 +275,14 @@ public sealed class TransactionWork(IRowReader rows)
     private IEnumerable<bool> CountRemoval(string table, KeyRange keys)
     {
         var hasMoreRows = true;
+        var workPerRow = 1 + (OfIndexEntry * TableIndex.EntriesPerRow(rows, table).Rows);
         while (hasMoreRows && Total < MaxRemovalWork)
         {
             var before = rows.SkippedTombstones;
             // This advances keys past the rows that it has counted.
             var count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
             hasMoreRows = count == RowsPerStep;
-            AddWork(count + rows.SkippedTombstones - before, isLimited: false);
+            AddWork((count * workPerRow) + rows.SkippedTombstones - before, isLimited: false);
             yield return true;
         }
     }

@@ -39,7 +39,10 @@ internal readonly struct DecimalText
     private long Scale => _fraction - _exponent;
 
     // The absolute value is at least 10^(Magnitude - 1) and less than 10^Magnitude: 2 for 25.0, and -1 for 0.025.
-    private long Magnitude => _digits.Length - Scale;
+    public long Magnitude => _digits.Length - Scale;
+
+    /// <summary>The ASCII digits without leading and trailing zeros.</summary>
+    public ReadOnlySpan<byte> SignificantDigits => _digits.AsSpan().TrimEnd((byte)'0');
 
     /// <summary>Parses the whole text as a number.</summary>
     /// <returns>False if the text is not a JSON number.</returns>
@@ -90,7 +93,7 @@ internal readonly struct DecimalText
         // With equal magnitudes the first digits have the same place value, so the digits compare like text.
         if (order == 0)
         {
-            order = _digits.AsSpan().TrimEnd((byte)'0').SequenceCompareTo(other._digits.AsSpan().TrimEnd((byte)'0'));
+            order = SignificantDigits.SequenceCompareTo(other.SignificantDigits);
         }
 
         return Math.Sign(order) * sign;
@@ -105,7 +108,7 @@ internal readonly struct DecimalText
             ? "0"
             : string.Create(
                 NumberFormatInfo.InvariantInfo,
-                $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}"
+                $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(SignificantDigits)}e{Magnitude}"
             );
 
     /// <summary>
@@ -113,7 +116,7 @@ internal readonly struct DecimalText
     /// the magnitude into the seed, so that 25, -25 and 250 differ.
     /// </summary>
     public ulong CanonicalHash(ulong seed) =>
-        XxHash3.HashToUInt64(_digits.AsSpan().TrimEnd((byte)'0'), (long)seed + (Sign() * ((4 * Magnitude) + 1)));
+        XxHash3.HashToUInt64(SignificantDigits, (long)seed + (Sign() * ((4 * Magnitude) + 1)));
 
     /// <summary>Adds exactly. The sum has as many decimals as the operand with more: 1.50 + 1 is 2.50.</summary>
     /// <param name="other">What is added.</param>
@@ -187,7 +190,7 @@ internal readonly struct DecimalText
         return !digits.IsEmpty;
     }
 
-    private int Sign()
+    public int Sign()
     {
         if (_digits.Length == 0)
         {

@@ -36,6 +36,8 @@ internal enum OperationKind : byte
     Upload = 105,
     UploadWithQuota = 130,
     ForgetDevice = 131,
+    DefineIndex = 150,
+    StepIndex = 151,
 }
 
 /// <summary>
@@ -82,6 +84,8 @@ internal static class OperationCodec
             OperationKind.ForgetDevice => Operation.ForgetDevice.Read(ref reader),
             OperationKind.RenewExpiry => Operation.RenewExpiry.Read(ref reader),
             OperationKind.TrimLease => Operation.TrimLease.Read(ref reader),
+            OperationKind.DefineIndex => Operation.DefineIndex.Read(ref reader),
+            OperationKind.StepIndex => Operation.StepIndex.Read(ref reader),
             _ => Unknown(ref reader),
         };
 

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
 
@@ -26,6 +27,9 @@ internal readonly ref struct OperationContext(
     public Overlay Rows => rows;
 
     public SharedTables Shared => shared;
+
+    /// <summary>The indexes, for an operation that must know of a violation before its transaction ends.</summary>
+    public IndexedTables? Indexed { get; init; }
 
     /// <summary>
     /// Limits the total reads of all operations, so that the applying thread is not blocked for long.

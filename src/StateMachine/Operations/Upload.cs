@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -63,9 +64,10 @@ public abstract partial record Operation
             }
 
             var rejections = Rejected.ToList();
+            var unique = context.Indexed is { Any: true } indexed ? new UniqueCheck(context.Rows, indexed) : null;
             for (var at = 0; at < Writes.Length; at++)
             {
-                if (Apply(context, at) is { } rejection)
+                if (Apply(context, at, unique) is { } rejection)
                 {
                     rejections.Add(rejection);
                 }
@@ -164,7 +166,7 @@ public abstract partial record Operation
         }
 
         /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>
-        private UploadRejection? Apply(in OperationContext context, int writeIndex)
+        private UploadRejection? Apply(in OperationContext context, int writeIndex, UniqueCheck? unique)
         {
             var write = Writes[writeIndex];
             var remainingBytes = MaxBytesPerWrite;
@@ -212,9 +214,20 @@ public abstract partial record Operation
                 }
             }
 
+            // The check at the transaction's end would fail the whole upload, which its device would repeat for ever.
+            if (unique is not null && unique.Claim(changes.ConvertAll(AsWritten), out var violating) is { } index)
+            {
+                var detail = $"another row has the same values in the unique index '{index.Name}'";
+                var row = write.Rows.IndexOf(changes[violating].Row);
+                return new UploadRejection(writeIndex, row, RejectionKind.Malformed, detail, Columns: []);
+            }
+
             Store(context.Rows, changes);
             return null;
         }
+
+        private UniqueCheck.Written AsWritten((UploadRow Row, ReadOnlyMemory<byte> Value, long Lease) change) =>
+            new(Tables[change.Row.Table].Name, change.Row.Key, change.Value);
 
         /// <summary>Why a merged row of this length can't be stored; null if it can.</summary>
         private (RejectionKind Kind, string Detail)? FindChangeRejection(

@@ -77,13 +77,15 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
 
     /// <summary>Reads a row as this transaction sees it; null if there is none.</summary>
-    public Row? Find(string table, ReadOnlySpan<byte> key)
-    {
-        if (FindTouched(table, key) is { } touched)
-        {
-            return touched.ToRow();
-        }
+    public Row? Find(string table, ReadOnlySpan<byte> key) =>
+        FindTouched(table, key) is { } touched ? touched.ToRow() : FindStored(table, key);
 
+    /// <summary>How much a table held before this transaction.</summary>
+    public TableSize StoredSizeOf(string table) => rows.SizeOf(Utf8(table));
+
+    /// <summary>Reads a row as it was before this transaction; null if there was none.</summary>
+    public Row? FindStored(string table, ReadOnlySpan<byte> key)
+    {
         var metadata = rows.Find(Utf8(table), key);
         return !metadata.Exists
             ? null

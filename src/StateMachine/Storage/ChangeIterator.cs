@@ -76,6 +76,8 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Whether a cleared range appears as one change, with <see cref="End"/> and <see cref="Size"/>.</summary>
     public bool ShowsRanges { get; set; }
 
+    public bool ShowsIndexes { get; set; }
+
     public ReadOnlySpan<byte> End => _end;
 
     public TableSize Size { get; private set; }
@@ -169,10 +171,14 @@ internal sealed class ChangeIterator : IChangeIterator
 
         var record = new ChangeReader(_records.Current);
         record.Seek(_nextOffset);
-        if (!record.Next())
+        do
         {
-            return false;
-        }
+            _nextOffset = record.Offset;
+            if (!record.Next())
+            {
+                return false;
+            }
+        } while (!ShowsIndexes && record.Table.StartsWith(SystemTables.IndexPrefix));
 
         // The recursive call returns the range's first row, or the next change if none of its rows is wanted.
         if (record.Kind == ChangeOperation.Clear && !ShowsRanges)
@@ -318,7 +324,8 @@ internal sealed class ChangeIterator : IChangeIterator
         var length = (long)Length;
         while (record.Next())
         {
-            var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(Rows: 1, Bytes: 0);
+            var isExpanded = record.Kind == ChangeOperation.Clear && !record.Table.StartsWith(SystemTables.IndexPrefix);
+            var size = isExpanded ? record.Size : new TableSize(Rows: 1, Bytes: 0);
             Count += size.Rows;
             length += size.Bytes + (BytesPerClearedRow * size.Rows);
         }

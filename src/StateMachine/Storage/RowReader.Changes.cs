@@ -22,7 +22,7 @@ internal sealed partial class RowReader
         return iterator;
     }
 
-    /// <summary>The names of all tables that have rows or history.</summary>
+    /// <summary>The names of all tables that have rows or history, except those of indexes.</summary>
     public IReadOnlyList<string> Tables()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -30,6 +30,7 @@ internal sealed partial class RowReader
         // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);
         Collect(Family.History, tables);
+        tables.RemoveWhere(static prefix => prefix.AsSpan(1).StartsWith(SystemTables.IndexPrefix));
 
         // The name follows the byte with its length.
         return [.. tables.Select(prefix => Encoding.UTF8.GetString(prefix.AsSpan(1)))];

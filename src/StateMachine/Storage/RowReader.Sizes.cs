@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -89,8 +90,11 @@ internal sealed partial class RowReader
     {
         // An upper bound for removing the whole table: as if every row were on a lease, and all its bytes were keys.
         var tableSize = SizeOf(table);
+        var entries = isClearing ? default : TableIndex.EntriesPerRow(this, table);
+        var ofEntries = entries.Rows * RemovalMemory.OfRow(entries.Bytes / Math.Max(1, entries.Rows));
         var maxForTable =
-            (tableSize.Rows * RemovalMemory.OfLeasedRow(keyLength: 0)) + RemovalMemory.OfLeasedRow(tableSize.Bytes);
+            (tableSize.Rows * (RemovalMemory.OfLeasedRow(keyLength: 0) + ofEntries))
+            + RemovalMemory.OfLeasedRow(tableSize.Bytes);
 
         // Skip the scan if a transaction would stay within the limit even if each of its operations needed that much.
         var maxPerOperation = max / Transaction.MaximumOperations;
@@ -99,7 +103,7 @@ internal sealed partial class RowReader
             return 0;
         }
 
-        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, max);
+        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, ofEntries, max);
     }
 
     private static bool IsWholeTable(KeyRange range) => range is { Start.IsEmpty: true, End.IsEmpty: true };
@@ -121,12 +125,13 @@ internal sealed partial class RowReader
         return null;
     }
 
-    private long MemoryOfRows(string table, KeyRange range, long max)
+    private long MemoryOfRows(string table, KeyRange range, long ofEntries, long max)
     {
         var sum = 0L;
         using var iterator = Open(table, range, view.Position.Revision, descending: false);
         while (sum <= max && iterator.Next())
         {
+            sum += ofEntries;
             sum +=
                 iterator.Record.Metadata.Lease > 0
                     ? RemovalMemory.OfLeasedRow(iterator.Key.Length)

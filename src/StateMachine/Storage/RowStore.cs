@@ -80,6 +80,8 @@ public sealed partial class RowStore : IStateMachine
 
     public bool HasHomes => Volatile.Read(ref _generation).Application.HasHomes;
 
+    public int IndexCountOf(string table) => Volatile.Read(ref _generation).Application.IndexCountOf(table);
+
     public SiteRevisions SiteRevisions => Volatile.Read(ref _generation).SiteRevisions;
 
     public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
@@ -28,7 +29,8 @@ internal static class TransactionEvaluation
         Overlay rows,
         Guards guards,
         ReadOnlySpan<Fence> fences,
-        SharedTables shared
+        SharedTables shared,
+        IndexedTables? indexed = null
     )
     {
         // The overlay's revision is the one that this transaction would create.
@@ -50,7 +52,10 @@ internal static class TransactionEvaluation
         var results = ImmutableArray.CreateBuilder<OperationResult>(branch.Length);
 
         // The conditions of nested transactions are decided now, so that none of them sees this transaction's writes.
-        var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges));
+        var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges))
+        {
+            Indexed = indexed,
+        };
         foreach (var operation in branch)
         {
             if (context.TryRun(operation) is not { } result)

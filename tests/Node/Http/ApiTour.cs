@@ -41,6 +41,14 @@ internal static class ApiTour
         200 GET /v1/tables/t/rows
         200 GET /v1/tables/t
         200 GET /v1/tables/kv
+        201 PUT /v1/tables/t/indexes/i {"columns":["n"],"unique":true}
+        200 PUT /v1/tables/t/indexes/i {"columns":["n"],"unique":true}
+        409 PUT /v1/tables/t/rows/s {"n":2}
+        200 GET /v1/tables/t/indexes
+        200 GET /v1/tables/t/indexes/i
+        200 GET /v1/tables/t/rows?index=i
+        200 POST /v1/tables/t/indexes/i/verify
+        200 DELETE /v1/tables/t/indexes/i
         200 POST /v1/txn {"if":[{"key":"a","exists":true}],"then":[{"op":"put","key":"c","value":"1","ttl":"1h"},{"op":"add","key":"c"},{"op":"get","key":"c"}]}
         200 POST /v1/txn {"then":[{"op":"range","prefix":"c"},{"op":"append","key":"c","value":"x"},{"op":"delete","key":"c"},{"op":"deleteRange","prefix":"c"}]}
         200 POST /v1/batch {"items":[{"op":"add","key":"d"},{"op":"patch","table":"t","key":"r","value":{}},{"op":"delete","key":"d"}]}

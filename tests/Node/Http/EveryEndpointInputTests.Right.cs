@@ -7,6 +7,7 @@ public sealed partial class EveryEndpointInputTests
     private static string At(string path) =>
         path.Replace("{key}", path.Contains("/rows/", StringComparison.Ordinal) ? "r" : "a", StringComparison.Ordinal)
             .Replace("{table}", "t", StringComparison.Ordinal)
+            .Replace("{index}", "i", StringComparison.Ordinal)
             .Replace("{id}", "4", StringComparison.Ordinal)
             .Replace("{name}", "l", StringComparison.Ordinal)
             .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
@@ -18,6 +19,8 @@ public sealed partial class EveryEndpointInputTests
         {
             "PUT /v1/kv/{key}" => "v",
             "PUT /v1/tables/{table}" => """{"columns":[]}""",
+            "PUT /v1/tables/{table}/indexes/{index}" => """{"columns":["s"]}""",
+            "POST /v1/tables/{table}/indexes/{index}/verify" => "",
             "PUT /v1/tokens/{name}" => """{"role":"read"}""",
             "PUT /v1/issuers/{name}" => $$"""{"issuer":"i","audience":"a","keys":{"keys":[{{ApiTour.PublicKey}}]} }""",
             "PUT /v1/sites/{name}" => """{"own":true}""",

@@ -22,6 +22,8 @@ public sealed partial class EveryEndpointInputTests
         ["query end /v1/kv"] = ["%f"],
         ["query prefix /v1/changes"] = ["%f"],
         ["path table"] = ["t!", "%ff", "0t", new string('t', 129)],
+        ["path index"] = ["i!", "%ff", "0i", new string('i', 129)],
+        ["query index"] = ["i!", ""],
         ["path id"] = ["0", "-1", "x", "1/2", "99999999999999999999"],
         ["path id /v1/members/{id}"] = ["", "%ff", "a%20b", "a/b", new string('m', 65)],
         ["path device"] = ["", "%ff", "token/ada", new string('g', 64)],
@@ -149,6 +151,18 @@ public sealed partial class EveryEndpointInputTests
             ("""{"s":1}""", "s"),
             ("""{"z":1}""", "z"),
             ("""{"s":null}""", "s"),
+        ],
+        ["PUT /v1/tables/{table}/indexes/{index}"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("{}", "columns"),
+            ("""{"colums":["s"]}""", "colums"),
+            ("""{"columns":[]}""", "columns"),
+            ("""{"columns":[1]}""", "columns[0]"),
+            ("""{"columns":["s","s"]}""", "columns"),
+            ("""{"columns":["z"]}""", "columns"),
+            ("""{"columns":["s"],"unique":1}""", "unique"),
         ],
         ["POST /v1/txn"] =
         [

@@ -169,6 +169,11 @@ internal sealed class ReplicaScan(
             return ReplicaRejections.NoHistory();
         }
 
+        if (query.Index is { } index)
+        {
+            return IndexChecks.Absent(query.Table, index);
+        }
+
         return request.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;

@@ -13,6 +13,9 @@ internal sealed record RangeQuery
     /// <summary>The filters that the rows must match.</summary>
     public ImmutableArray<Where> Filters { get; init; } = [];
 
+    /// <summary>The index whose order the rows have; null for the order of their keys.</summary>
+    public string? Index { get; init; }
+
     /// <summary>The complete range of keys, over all pages.</summary>
     public KeyRange Range { get; init; }
 
@@ -61,9 +64,14 @@ internal sealed record RangeQuery
 
     /// <summary>
     /// Whether a token can come from this query: it has the query's hash, and its key is in the range. A token has only
-    /// the beginning of a very long key, and that beginning may sort before the range's start.
+    /// the beginning of a very long key, and that beginning may sort before the range's start. With an index, the token
+    /// may have an entry's key instead.
     /// </summary>
     public bool Accepts(PageToken page) =>
         page.Query == Hash
-        && (Range.Contains(page.Key.Span) || (page.IsShortened && Range.Start.Span.StartsWith(page.Key.Span)));
+        && (
+            Index is not null
+            || Range.Contains(page.Key.Span)
+            || (page.IsShortened && Range.Start.Span.StartsWith(page.Key.Span))
+        );
 }

@@ -31,7 +31,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private RangeQuery _query = query;
     private RowForm _form = null!;
     private RowFilter? _filter;
+    private IndexScan? _index;
     private TimelinePosition _position;
+    private long _scanned;
+
+    /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
+    public long? Scanned => _filter is null && _index is null ? null : _scanned;
 
     /// <summary>How the rows are formatted.</summary>
     public RowForm Form => _form;
@@ -59,14 +64,23 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             return rejected;
         }
 
+        // From here on the query's keys are the positions of the index.
+        if (_index is not null)
+        {
+            _query = _query with { Range = _index.Positions };
+        }
+
         // A page token has only the start of a very long key, so look up the complete key.
         if (_query.After is { IsShortened: true } page)
         {
-            _query = _query with { After = page.Complete(view, _query.Table) };
+            _query = _query with { After = page.Complete(view, _index?.TableOfPositions ?? _query.Table) };
         }
 
         return null;
     }
+
+    /// <summary>Forgets the rows that <see cref="FindEndOfPageAsync"/> has read, which are read again.</summary>
+    public void ResetScanned() => _scanned = 0;
 
     /// <summary>The token of the page that follows a key.</summary>
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
@@ -88,13 +102,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         {
             // The cheapest way that works is used: the count index, counting keys in steps, or reading each row for the
             // filter.
-            if (_filter is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
+            if (Scanned is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
             }
-            else if (_filter is null)
+            else if (_index?.IsExact ?? _filter is null)
             {
-                var rest = _query.Range;
+                var rest = _index?.Entries ?? _query.Range;
                 long step;
                 do
                 {
@@ -104,13 +118,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                         await pace.YieldAsync(request.Aborted);
                     }
 
-                    step = view.Count(_query.Table, ref rest, revision, RowsPerStep);
-                    count += step;
+                    step = view.Count(_index?.Table ?? _query.Table, ref rest, revision, RowsPerStep);
+                    _scanned = count += step;
                 } while (step == RowsPerStep);
             }
             else
             {
-                foreach (var row in view.Range(_query.Table, _query.Range, revision))
+                foreach (var row in Read(view, _query.Range, revision, descending: false))
                 {
                     if (pace.ShouldYield)
                     {
@@ -140,7 +154,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     )
     {
         var last = ReadOnlyMemory<byte>.Empty;
-        foreach (var row in view.Range(_query.Table, _query.Rest, revision, _query.Descending))
+        foreach (var row in Read(view, _query.Rest, revision, _query.Descending))
         {
             if (pace.ShouldYield)
             {
@@ -157,7 +171,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 return TokenAfter(last);
             }
 
-            last = row.Key;
+            last = PositionOf(row);
         }
 
         return null;
@@ -177,7 +191,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var rowsLeft = slice.Left;
         var lastKey = slice.LastKey;
         var bytesRead = 0L;
-        foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
+        foreach (var row in Read(view, slice.Range, revision, _query.Descending))
         {
             if (pace.ShouldYield)
             {
@@ -196,17 +210,17 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 if (!rows.Write(row))
                 {
                     // The row does not fit into the slice's memory budget, so the next slice starts with it.
-                    return Unfinished(StartingAt(slice.Range, row.Key), rowsLeft, lastKey);
+                    return Unfinished(StartingAt(slice.Range, PositionOf(row)), rowsLeft, lastKey);
                 }
 
-                lastKey = row.Key;
+                lastKey = PositionOf(row);
                 rowsLeft--;
             }
 
             // This view has been used enough, so the next slice starts after this row.
             if (rows.Written >= maxWritten || bytesRead >= SliceBytesRead)
             {
-                return Unfinished(_query.Continue(row.Key.ToArray()), rowsLeft, lastKey);
+                return Unfinished(_query.Continue(PositionOf(row).ToArray()), rowsLeft, lastKey);
             }
         }
 
@@ -243,14 +257,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         }
 
         _form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };
-        if (_query.Filters.IsEmpty)
+        if (!_query.Filters.IsEmpty && RowFilter.Bind(_query.Filters, table.Definition, out _filter) is { } fault)
         {
-            return null;
+            return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
         }
 
-        var fault = RowFilter.Bind(_query.Filters, table.Definition, out var filter);
-        _filter = filter;
-        return fault is null ? null : Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
+        return IndexScan.Choose(view, read.RevisionIn(view), table, _query, out _index);
     }
 
     /// <summary>The slice with which an unfinished response continues.</summary>
@@ -272,7 +284,17 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         };
     }
 
-    private bool Matches(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
+    private IEnumerable<Row> Read(IRowReader view, KeyRange range, long revision, bool descending) =>
+        _index?.Read(view, range, revision, descending) ?? view.Range(_query.Table, range, revision, descending);
+
+    private ReadOnlyMemory<byte> PositionOf(Row row) => _index?.Position ?? row.Key;
+
+    /// <summary>Counts a row as read, and checks it. One without a key is an entry that the index passes over.</summary>
+    private bool Matches(Row row)
+    {
+        _scanned += row.Key.IsEmpty ? 0 : 1;
+        return !row.Key.IsEmpty && (_filter is null || _filter.Accepts(_form.ValueOf(row)));
+    }
 
     /// <summary>The progress of the response.</summary>
     /// <param name="Range">The keys that remain to be read.</param>

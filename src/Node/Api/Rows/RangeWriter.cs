@@ -112,12 +112,18 @@ internal sealed class RangeWriter(
 
     /// <summary>Ends the response.</summary>
     /// <param name="next">The token of the next page; null for none.</param>
-    public void End(string? next)
+    /// <param name="scanned">How many rows were read; null to leave that out.</param>
+    public void End(string? next, long? scanned = null)
     {
         if (!asLines)
         {
             _json.WriteEndArray();
             _json.WriteString("next"u8, next);
+            if (scanned is { } rows)
+            {
+                _json.WriteNumber("scanned"u8, rows);
+            }
+
             _json.WriteEndObject();
         }
 

@@ -117,9 +117,10 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         CollectWarnings(request, rows, existing, requested, definition);
 
         var stored = DefinitionWriter.Stored(definition);
-        if (CheckMemory(request, rows, existing, stored.Length) is { } tooLarge)
+        var ofIndexes = PreconditionHolds(request, existing) ? IndexChecks.CheckDefinition(rows, table, stored) : null;
+        if ((ofIndexes ?? CheckMemory(request, rows, existing, stored.Length)) is { } problem)
         {
-            return Plan.Reject(tooLarge);
+            return Plan.Reject(problem);
         }
 
         // If the caller's precondition fails, Else reads the definition's row, so that the error can name its revision.

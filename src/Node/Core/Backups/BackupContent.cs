@@ -98,6 +98,7 @@ internal static class BackupContent
 
         // A cleared range comes as one change, instead of a delete for each row.
         changes.ShowsRanges = true;
+        changes.ShowsIndexes = true;
         while (changes.NextTransaction())
         {
             if (changes.Revision <= since)

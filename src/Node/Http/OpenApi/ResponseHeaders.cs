@@ -66,6 +66,12 @@ internal static class ResponseHeaders
         "respond-async (RFC 7240)."
     );
 
+    public static readonly Header Scanned = Header.Common(
+        HeaderNames.Scanned,
+        Long,
+        "With where or index: how many rows were read. A long response has the member scanned at its end instead."
+    );
+
     public static readonly Header Next = Header.Common(
         HeaderNames.Next,
         Text,

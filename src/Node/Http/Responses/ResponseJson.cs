@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
@@ -19,6 +20,9 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(ProblemDetailsBody))]
 [JsonSerializable(typeof(ProblemTypeBody))]
 [JsonSerializable(typeof(TableDefinedBody))]
+[JsonSerializable(typeof(IndexBody))]
+[JsonSerializable(typeof(IndexListBody))]
+[JsonSerializable(typeof(IndexVerifiedBody))]
 [JsonSerializable(typeof(ClusterBody))]
 [JsonSerializable(typeof(ClusterNodesBody))]
 [JsonSerializable(typeof(LeadershipBody))]

@@ -5,6 +5,7 @@ using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
+using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
@@ -49,6 +50,9 @@ internal static class ResultResponses
             Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
             Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
             Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
+            IndexFound found => IndexEndpoint.WriteResponseAsync(call, found),
+            IndexesListed listed => IndexEndpoint.WriteResponseAsync(call, listed),
+            IndexVerified verified => IndexEndpoint.WriteResponseAsync(call, verified),
             Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
             Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
             Result.IssuerFound found => IssuerResponses.WriteAsync(call, found),

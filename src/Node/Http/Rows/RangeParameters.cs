@@ -32,7 +32,7 @@ internal static class RangeParameters
     ];
 
     /// <summary>The parameters of a request for a range of rows that have columns.</summary>
-    public static readonly string[] ParametersOfTables = [.. Parameters, "where"];
+    public static readonly string[] ParametersOfTables = [.. Parameters, "where", "index"];
 
     /// <summary>The maximum number of filters.</summary>
     public const int MaxFilters = 16;
@@ -53,6 +53,7 @@ internal static class RangeParameters
         int? limit = null;
         PageToken? after = null;
         ImmutableArray<Where> filters = [];
+        var index = TableNames.HasObjects(table) ? query.Take("index") : null;
         var problem =
             ReadRange(in query, table, out var keyRange)
             ?? query.TakeFlag("keys", out keys)
@@ -62,6 +63,7 @@ internal static class RangeParameters
             ?? ReadLimit(in query, out limit)
             ?? ReadAfter(in query, out after)
             ?? ReadFilters(in query, table, out filters)
+            ?? (index is null ? null : IndexChecks.CheckName(index))
             ?? query.RejectUnknown(TableNames.HasObjects(table) ? ParametersOfTables : Parameters);
         if (problem is not null)
         {
@@ -78,6 +80,7 @@ internal static class RangeParameters
         {
             Table = table,
             Filters = filters,
+            Index = index,
             Range = keyRange,
             Limit = limit,
             After = after,
@@ -85,7 +88,15 @@ internal static class RangeParameters
             CountOnly = count,
             Descending = descending,
             Revision = revision,
-            Hash = HashOf(table, filters, keyRange, keys, descending, revision, history),
+            Hash = HashOf(
+                index is null ? table : $"{table}:{index}",
+                filters,
+                keyRange,
+                keys,
+                descending,
+                revision,
+                history
+            ),
         };
         return after is { } page && !range.Accepts(page)
             ? Problem.Malformed(

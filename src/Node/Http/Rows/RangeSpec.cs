@@ -103,7 +103,12 @@ internal static class RangeSpec
 
     private static readonly Schema _jsonRows = Named(
         "JsonRows",
-        ObjectOf(Required("revision", Long), Required("items", ArrayOf(_jsonItem)), Required("next", Text.OrNull()))
+        ObjectOf(
+            Required("revision", Long),
+            Required("items", ArrayOf(_jsonItem)),
+            Required("next", Text.OrNull()),
+            Optional("scanned", Long, "How many rows were read, if the response was too long for Raft-Scanned.")
+        )
     );
 
     public static EndpointSpec Get() =>
@@ -145,9 +150,15 @@ internal static class RangeSpec
                 RequestHeaders.R,
                 RequestHeaders.Sloppy,
                 CommonSpec.N,
+                InQuery(
+                    "index",
+                    Text,
+                    "Reads through this index, in the order of its columns and then of the keys. Filters with eq on "
+                        + "its leading columns, and a range on the next one, bound the rows that are read."
+                ),
             ],
-            Responses = [Page(_jsonRows, _jsonItem)],
-            Problems = [TableAbsent],
+            Responses = [Page(_jsonRows, _jsonItem) with { Headers = [Next, Scanned] }],
+            Problems = [TableAbsent, NoSuchIndex, IndexNotReady],
         };
 
     public static EndpointSpec DeleteInTable() =>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leases;
@@ -85,7 +86,20 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
     private static async ValueTask CountAsync(Call call, RangeScan scan, IRowReader view, long revision)
     {
         var count = await scan.CountAsync(call, view, revision);
+        ReportScanned(call, scan);
         await call.EndJsonAsync($"{{\"revision\":{revision},\"count\":{count}}}");
+    }
+
+    /// <summary>Sets the header, and returns the number instead if the headers are sent already.</summary>
+    private static long? ReportScanned(Call call, RangeScan scan)
+    {
+        if (scan.Scanned is not { } rows || call.Response.HasStarted)
+        {
+            return scan.Scanned;
+        }
+
+        call.Response.Headers[HeaderNames.Scanned] = rows.ToString(CultureInfo.InvariantCulture);
+        return null;
     }
 
     private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool isJsonLines)
@@ -106,6 +120,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 throw;
             }
 
+            ReportScanned(call, scan);
             if (next is not null)
             {
                 call.Response.Headers[HeaderNames.Next] = next;
@@ -123,6 +138,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         using var rows = new RangeWriter(call.Response.BodyWriter, isJsonLines, rangeQuery.KeysOnly, scan.Form, budget);
         rows.Begin(revision);
         var slice = scan.First;
+        scan.ResetScanned();
         // Write slice by slice. Each has its own view at the same revision, so that a slow client keeps no view open.
         while (true)
         {
@@ -179,7 +195,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             view = nextView;
         }
 
-        rows.End(slice.HasMore ? scan.TokenAfter(slice.LastKey) : null);
+        rows.End(slice.HasMore ? scan.TokenAfter(slice.LastKey) : null, ReportScanned(call, scan));
         await pace.EndAsync();
         await SlicedResponse.EndAsync(call, budget);
     }

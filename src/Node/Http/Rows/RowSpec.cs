@@ -206,7 +206,7 @@ internal static class RowSpec
                 ),
                 AcceptedOr(_posted, Location),
             ],
-            Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded],
+            Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded, UniqueViolation],
         };
 
     public static EndpointSpec PutInTable() =>
@@ -245,7 +245,7 @@ internal static class RowSpec
                 ),
                 AcceptedOr(CommonSpec.Written),
             ],
-            Problems = [TableAbsent, Absent, Conflict, TableConflict, DiskFull, QuotaExceeded],
+            Problems = [TableAbsent, Absent, Conflict, TableConflict, DiskFull, QuotaExceeded, UniqueViolation],
         };
 
     public static EndpointSpec PatchInTable() =>
@@ -279,7 +279,17 @@ internal static class RowSpec
                 new(201, "The steps created the row.", Body.Json(CommonSpec.Written), ETag, WriteCount, Copies),
                 AcceptedOr(CommonSpec.Written),
             ],
-            Problems = [TableAbsent, Absent, Conflict, ConflictOpen, DiskFull, QuotaExceeded, NotSupported],
+            Problems =
+            [
+                TableAbsent,
+                Absent,
+                Conflict,
+                ConflictOpen,
+                DiskFull,
+                QuotaExceeded,
+                NotSupported,
+                UniqueViolation,
+            ],
         };
 
     public static EndpointSpec DeleteInTable() =>

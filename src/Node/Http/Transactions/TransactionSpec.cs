@@ -153,6 +153,7 @@ internal static class TransactionSpec
                 NotSupported,
                 DiskFull,
                 QuotaExceeded,
+                UniqueViolation,
             ],
         };
 

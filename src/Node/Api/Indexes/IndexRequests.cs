@@ -1,0 +1,166 @@
+using System.Text;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Creates an index, or drops one if the operation names no columns.</summary>
+internal sealed class IndexWrite(Operation.DefineIndex define) : Write
+{
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.ReadRows();
+        var definition = rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(define.Table), rows.Position.Revision);
+        if (definition is null && define.Table != TableNames.KeyValue)
+        {
+            return Plan.Reject(TableChecks.Absent(define.Table));
+        }
+
+        return !define.Columns.IsEmpty && Check(definition?.Value ?? "{}"u8.ToArray()) is { } problem
+            ? Plan.Reject(problem)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(define)));
+    }
+
+    /// <summary>The response to a definition has the index as it is now, because its build goes on.</summary>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        using var rows = request.ReadRows();
+        var index = IndexLookup.Read(rows, define.Table).Find(each => each.Index.Name == define.Name);
+        return ((Outcome.Transacted)outcome).Results[0] switch
+        {
+            OperationResult.Deleted { Existed: true } => new Result.Deleted(outcome.Revision),
+            OperationResult.Merged defined when index is not null => new IndexFound(
+                rows.Position.Revision,
+                index,
+                IsNew: defined.Changed
+            ),
+            _ => new Result.Rejected(
+                IndexChecks.Absent(define.Table, define.Name) with
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+        };
+    }
+
+    private Problem? Check(ReadOnlyMemory<byte> definition)
+    {
+        if (IndexRules.CheckTable(definition, define.IsUnique) is { } kind)
+        {
+            return new Problem(ProblemCode.TableConflict, kind, "table");
+        }
+
+        return IndexRules.FindColumns(definition, define.Columns, out _) is { } column
+            ? Problem.Malformed("columns", $"columns: {column}")
+            : null;
+    }
+}
+
+/// <summary>Reads one index of a table, or all of them if the name is null.</summary>
+internal sealed class IndexLookup(string table, string? name) : Lookup
+{
+    public static List<SizedIndex> Read(IRowReader rows, string table) =>
+        [
+            .. TableIndex
+                .Of(rows, table, rows.Position.Revision)
+                .Select(index => new SizedIndex(index, rows.SizeOf(index.Entries))),
+        ];
+
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        caller.Require(Right.Read) ?? RequestAccess.CheckTable(caller, table);
+
+    protected override Result Find(RequestContext request, IRowReader view, long revision)
+    {
+        if (request.Node.Definitions.Find(view, table, revision) is null)
+        {
+            return new Result.Rejected(TableChecks.Absent(table) with { Revision = revision });
+        }
+
+        var indexes = Read(view, table);
+        if (name is null)
+        {
+            return new IndexesListed(revision, indexes);
+        }
+
+        return indexes.Find(each => each.Index.Name == name) is { } found
+            ? new IndexFound(revision, found, IsNew: false)
+            : new Result.Rejected(IndexChecks.Absent(table, name) with { Revision = revision });
+    }
+}
+
+/// <summary>Compares an index with all rows of its table, at one revision.</summary>
+internal sealed class IndexVerification(string table, string name) : GatedRead
+{
+    public override async ValueTask RespondAsync(RequestContext request, IRowReader view)
+    {
+        var pace = request.BeginRead();
+        Result result;
+        using (view)
+        {
+            var revision = view.Position.Revision;
+            var found = request.Node.Definitions.Find(view, table, revision);
+            var problem = IndexChecks.FindReady(TableIndex.Of(view, table, revision), table, name, out var index);
+            problem = found is null ? TableChecks.Absent(table) : problem ?? Rejections.OfWaitingRows(request.Node);
+            result = problem is null
+                ? await CompareAsync(request, pace, view, new RowForm(found!), index!)
+                : new Result.Rejected(problem);
+        }
+
+        await pace.EndAsync();
+        await request.RespondAsync(result);
+    }
+
+    private async Task<IndexVerified> CompareAsync(
+        RequestContext request,
+        Pace pace,
+        IRowReader view,
+        RowForm form,
+        TableIndex index
+    )
+    {
+        var revision = view.Position.Revision;
+        var (rows, matched, entries) = (0L, 0L, 0L);
+        foreach (var row in view.Range(table, KeyRange.All, revision))
+        {
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
+            }
+
+            // The row as readers see it, so that this does not repeat a mistake in how an index reads stored rows.
+            var entry = index.EntryOf(row.Key.Span, form.ValueOf(row));
+            matched += view.Get(index.Entries, entry, revision)?.Value.Span.SequenceEqual(row.Key.Span) == true ? 1 : 0;
+            rows++;
+        }
+
+        foreach (var _ in index.StaleAt == 0 ? view.Range(index.Entries, KeyRange.All, revision) : [])
+        {
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(request.Aborted);
+            }
+
+            entries++;
+        }
+
+        // Until the sweep after a clear has ended, further entries are expected, and no read returns them.
+        return new IndexVerified(
+            revision,
+            rows,
+            Missing: rows - matched,
+            Extra: index.StaleAt == 0 ? entries - matched : 0
+        );
+    }
+}
+
+/// <summary>An index, and the number and bytes of its entries.</summary>
+internal sealed record SizedIndex(TableIndex Index, TableSize Size);
+
+internal sealed record IndexFound(long Revision, SizedIndex Item, bool IsNew) : Result;
+
+internal sealed record IndexesListed(long Revision, IReadOnlyList<SizedIndex> Items) : Result;
+
+/// <summary>How many rows a table has, how many of them lack their entry, and how many entries lack their row.</summary>
+internal sealed record IndexVerified(long Revision, long Rows, long Missing, long Extra) : Result;

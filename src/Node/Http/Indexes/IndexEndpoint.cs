@@ -1,0 +1,156 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+
+namespace RaftCluster.Node.Http.Indexes;
+
+/// <summary>The requests below <c>/v1/tables/{table}/indexes</c>.</summary>
+internal static class IndexEndpoint
+{
+    /// <summary>What follows an index's name in the path that verifies it.</summary>
+    public const string Verify = "/verify";
+
+    private const int MaxBodyLength = 16 << 10;
+
+    public static ValueTask ListAsync(Call call) =>
+        (TablePath.Read(call, out var table) ?? RejectOptions(call)) is { } problem
+            ? call.RejectAsync(problem)
+            : ReadPath.RunAsync(call, new IndexLookup(table, name: null));
+
+    public static ValueTask GetAsync(Call call) =>
+        Read(call, call.KeyText, out var table, out var name) is { } problem
+            ? call.RejectAsync(problem)
+            : ReadPath.RunAsync(call, new IndexLookup(table, name));
+
+    public static ValueTask VerifyAsync(Call call)
+    {
+        call.OnlyReads = true;
+        return Read(call, call.KeyText[..^Verify.Length], out var table, out var name) is { } problem
+            ? call.RejectAsync(problem)
+            : ReadPath.RunAsync(call, new IndexVerification(table, name));
+    }
+
+    public static ValueTask DeleteAsync(Call call) =>
+        Read(call, call.KeyText, out var table, out var name) is { } problem
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new IndexWrite(new(table, name, Columns: [], IsUnique: false)), body: default);
+
+    public static async ValueTask PutAsync(Call call)
+    {
+        var problem = Read(call, call.KeyText, out var table, out var name);
+        JsonRequest? request = null;
+        if (problem is null)
+        {
+            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
+        }
+
+        using (request)
+        {
+            Operation.DefineIndex? define = null;
+            problem ??= ReadBody(request!.Json, table, name, out define);
+            await (
+                problem is null
+                    ? WritePath.RunAsync(call, new IndexWrite(define!), request!.Body)
+                    : call.RejectAsync(problem)
+            );
+        }
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, IndexFound found)
+    {
+        call.SetHeaders(found.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK, found.Revision);
+        return call.EndJsonAsync(BodyOf(call, found.Item), ResponseJson.Default.IndexBody);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, IndexesListed listed)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, listed.Revision);
+        var body = new IndexListBody([.. listed.Items.Select(item => BodyOf(call, item))]);
+        return call.EndJsonAsync(body, ResponseJson.Default.IndexListBody);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, IndexVerified verified)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, verified.Revision);
+        var body = new IndexVerifiedBody(verified.Revision, verified.Rows, verified.Missing, verified.Extra);
+        return call.EndJsonAsync(body, ResponseJson.Default.IndexVerifiedBody);
+    }
+
+    private static Problem? Read(Call call, ReadOnlySpan<char> escapedName, out string table, out string name)
+    {
+        name = PercentEncoding.Decode(escapedName) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
+        return TablePath.ReadForWriting(call, out table) ?? IndexChecks.CheckName(name) ?? RejectOptions(call);
+    }
+
+    private static Problem? RejectOptions(Call call) =>
+        call.Options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about a row or a table; an index has no entity tag")
+            : call.Query.RejectUnknown();
+
+    private static Problem? ReadBody(JsonElement json, string table, string name, out Operation.DefineIndex define)
+    {
+        var reader = new ObjectReader(json, inTextOrder: true);
+        var columns = reader.List<string>("columns", min: 1, TableIndex.MaxColumns, ObjectReader.ParseText);
+        define = new(table, name, columns, reader.Flag("unique"));
+        reader.End();
+        if (columns.IsEmpty)
+        {
+            reader.Fail(new ValidationError("columns", "is missing"));
+        }
+        else if (columns.Distinct().Count() < columns.Length)
+        {
+            reader.Fail(new ValidationError("columns", "has a column twice"));
+        }
+
+        return reader.Fault is { } fault ? Rejections.OfInput(fault) : null;
+    }
+
+    private static IndexBody BodyOf(Call call, SizedIndex item)
+    {
+        var (index, size) = item;
+        var showsKeys = !index.Duplicates.IsEmpty && call.Caller is null or { Right: Right.Admin };
+        return new IndexBody(
+            index.Name,
+            [.. index.Columns.Select(static column => column.Name)],
+            index.IsUnique,
+            index.State switch
+            {
+                IndexState.Building => "building",
+                IndexState.Ready => "ready",
+                _ => "failed",
+            },
+            size.Rows,
+            size.Bytes,
+            index.State == IndexState.Failed ? index.Error : null,
+            showsKeys ? [.. index.Duplicates.Select(static key => Encoding.UTF8.GetString(key))] : null
+        );
+    }
+}
+
+[Described("A secondary index of a table.", Name = "Index")]
+internal sealed record IndexBody(
+    string Name,
+    IReadOnlyList<string> Columns,
+    bool Unique,
+    [Described(Words = typeof(IndexState))] string State,
+    [Described("Its entries, one for each row. While it is built, this is the progress.")] long Rows,
+    [Described("The bytes of its entries.")] long Bytes,
+    [Described("Why it failed.")] string? Error,
+    [Described("For administrators: the keys of two rows with the same values, if it failed for that reason.")]
+        IReadOnlyList<string>? Duplicates
+);
+
+[Described("The indexes of a table, by name.", Name = "Indexes")]
+internal sealed record IndexListBody(IReadOnlyList<IndexBody> Indexes);
+
+[Described("An index is right if nothing is missing or extra.", Name = "IndexVerification")]
+internal sealed record IndexVerifiedBody(
+    long Revision,
+    [Described("The rows of the table.")] long Rows,
+    [Described("The rows without their entry.")] long Missing,
+    [Described("The entries without their row.")] long Extra
+);

@@ -1,0 +1,207 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using RaftCluster.StateMachine.Json;
+
+namespace RaftCluster.StateMachine.Indexes;
+
+/// <summary>Whether an index can be read.</summary>
+public enum IndexState : byte
+{
+    /// <summary>Writes maintain it, and some older rows have no entry yet.</summary>
+    Building = 1,
+
+    /// <summary>Every row has its entry.</summary>
+    Ready = 2,
+
+    /// <summary>It has no entries, and no write maintains it.</summary>
+    Failed = 3,
+}
+
+/// <summary>
+/// A secondary index. Its entries are the rows of a system table of their own, so history, snapshots, backups and the
+/// state hash cover them. An entry's value is the key of its row.
+/// </summary>
+/// <param name="Id">The revision that began its build.</param>
+/// <param name="Name">Its name within its table.</param>
+/// <param name="Columns">The columns, in the order in which they sort.</param>
+/// <param name="IsUnique">Whether no two rows may have the same values, unless one of those is null.</param>
+public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn> Columns, bool IsUnique)
+{
+    /// <summary>The maximum number of indexes of one table.</summary>
+    public const int MaxPerTable = 16;
+
+    /// <summary>The maximum number of columns of one index.</summary>
+    public const int MaxColumns = 8;
+
+    private const byte Format = 1;
+
+    /// <summary>The system table of its entries.</summary>
+    public string Entries { get; } = SystemTables.EntriesOf(Id);
+
+    /// <summary>Whether it can be read.</summary>
+    public IndexState State { get; init; } = IndexState.Building;
+
+    /// <summary>While it is built: the rows before this key have their entries.</summary>
+    public ReadOnlyMemory<byte> Next { get; init; }
+
+    /// <summary>
+    /// The last revision that cleared a range of the table and left its entries; 0 once they are swept. Until then an
+    /// entry counts only if its row still has it.
+    /// </summary>
+    public long StaleAt { get; init; }
+
+    /// <summary>Why it failed; otherwise empty.</summary>
+    public string Error { get; init; } = "";
+
+    /// <summary>The keys of two rows with the same values, if it failed for that reason.</summary>
+    public ImmutableArray<byte[]> Duplicates { get; init; } = [];
+
+    /// <summary>The indexes that a table had at a revision, by name.</summary>
+    public static ImmutableArray<TableIndex> Of(IRowReader rows, string table, long revision) =>
+        rows.Get(SystemTables.Indexes, Encoding.UTF8.GetBytes(table), revision) is { } row ? Read(row.Value.Span) : [];
+
+    /// <summary>How many entries a row of a table has now, and their bytes on average.</summary>
+    public static TableSize EntriesPerRow(IRowReader rows, string table) =>
+        Of(rows, table, rows.Position.Revision)
+            .Where(static index => index.State != IndexState.Failed)
+            .Select(index => rows.SizeOf(index.Entries))
+            .Aggregate(
+                default(TableSize),
+                static (sum, size) => sum + new TableSize(1, size.Bytes / Math.Max(1, size.Rows))
+            );
+
+    /// <summary>Decodes a row of <see cref="SystemTables.Indexes"/>; an empty value has no indexes.</summary>
+    public static ImmutableArray<TableIndex> Read(ReadOnlySpan<byte> value)
+    {
+        if (value.IsEmpty)
+        {
+            return [];
+        }
+
+        var reader = new SpanReader(value, "indexes");
+        reader.Require(reader.U8("format") == Format, "format is unknown");
+        var indexes = ImmutableArray.CreateBuilder<TableIndex>();
+        while (!reader.AtEnd)
+        {
+            indexes.Add(ReadOne(ref reader));
+        }
+
+        return indexes.DrainToImmutable();
+    }
+
+    /// <summary>Whether it has these columns, and is unique or not as specified.</summary>
+    public bool IsDefinedAs(IEnumerable<string> columns, bool isUnique) =>
+        IsUnique == isUnique && Columns.Select(static column => column.Name).SequenceEqual(columns);
+
+    /// <summary>The key of a row's entry; null for an empty value, which stands for no row.</summary>
+    public byte[]? EntryOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> value)
+    {
+        using var json = value.IsEmpty ? null : UserJson.TryParse(value);
+        return value.IsEmpty ? null : EntryOf(key, json?.RootElement ?? default, out _);
+    }
+
+    /// <summary>Whether an entry belongs to a row, which may be absent.</summary>
+    public bool IsEntryOf(ReadOnlySpan<byte> entry, Row? row) =>
+        row is not null && entry.SequenceEqual(EntryOf(row.Key.Span, row.Value));
+
+    /// <summary>
+    /// The key of a row's entry: its values, and then its key. Values that only one row may have go without the key
+    /// (<paramref name="isExclusive"/>), so that one look-up finds who has them.
+    /// </summary>
+    internal byte[] EntryOf(ReadOnlySpan<byte> key, JsonElement row, out bool isExclusive)
+    {
+        isExclusive = IsUnique;
+        var entry = new ByteWriter();
+        foreach (var column in Columns)
+        {
+            var value = column.ValueIn(row);
+            isExclusive &= !IndexValue.IsNull(value);
+            entry.Bytes(value);
+        }
+
+        entry.Bytes(isExclusive ? default : key);
+        return entry.End();
+    }
+
+    internal TableIndex Fail(string error) =>
+        this with
+        {
+            State = IndexState.Failed,
+            Error = error,
+            Next = default,
+            StaleAt = 0,
+        };
+
+    /// <summary>The indexes of a table as a transaction sees them.</summary>
+    internal static ImmutableArray<TableIndex> Of(Overlay rows, string table) =>
+        rows.Find(SystemTables.Indexes, Encoding.UTF8.GetBytes(table)) is { } row ? Read(row.Value.Span) : [];
+
+    /// <summary>Replaces all indexes of a table.</summary>
+    internal static void Store(Overlay rows, string table, IEnumerable<TableIndex> indexes)
+    {
+        var writer = new ByteWriter();
+        writer.U8(Format);
+        foreach (var index in indexes.OrderBy(static index => index.Name, StringComparer.Ordinal))
+        {
+            index.Write(writer);
+        }
+
+        var key = Encoding.UTF8.GetBytes(table);
+        if (writer.End() is { Length: > 1 } value)
+        {
+            rows.Put(SystemTables.Indexes, key, contentType: null, value);
+        }
+        else
+        {
+            rows.Delete(SystemTables.Indexes, key);
+        }
+    }
+
+    /// <summary>Adds it to a table's indexes, in the place of any that has its name.</summary>
+    internal void Store(Overlay rows, string table) =>
+        Store(rows, table, Of(rows, table).Where(other => other.Name != Name).Append(this));
+
+    private static TableIndex ReadOne(ref SpanReader reader)
+    {
+        var id = reader.I64("id");
+        var name = reader.ReadTable();
+        var isUnique = reader.Flag("unique");
+        var columns = new IndexColumn[reader.U8("column count")];
+        for (var at = 0; at < columns.Length; at++)
+        {
+            columns[at] = IndexColumn.Read(ref reader);
+        }
+
+        return new TableIndex(id, name, [.. columns], isUnique)
+        {
+            State = (IndexState)reader.U8("state"),
+            Next = reader.Key("next key").ToArray(),
+            StaleAt = reader.I64("stale at"),
+            Error = reader.Text(ushort.MaxValue, "error"),
+            Duplicates = reader.Flag("has duplicates") ? [reader.ReadKey(), reader.ReadKey()] : [],
+        };
+    }
+
+    private void Write(ByteWriter writer)
+    {
+        writer.I64(Id);
+        writer.WriteTable(Name);
+        writer.Flag(IsUnique);
+        writer.U8((byte)Columns.Length);
+        foreach (var column in Columns)
+        {
+            column.Write(writer);
+        }
+
+        writer.U8((byte)State);
+        writer.Key(Next.Span);
+        writer.I64(StaleAt);
+        writer.Text(Error, ushort.MaxValue, "an index's error is short");
+        writer.Flag(!Duplicates.IsEmpty);
+        foreach (var key in Duplicates)
+        {
+            writer.WriteKey(key);
+        }
+    }
+}

@@ -1,0 +1,312 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+using static RaftCluster.Tests.Node.Http.IndexedTable;
+
+namespace RaftCluster.Tests.Node.Http;
+
+/// <summary>Secondary indexes: their life, uniqueness, and what they must not change.</summary>
+public sealed class IndexTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Index_is_created_listed_read_and_dropped()
+    {
+        await using var node = await StartAsync();
+        await node.FillAsync("r", 3, at => $$"""{"s":"x","n":{{-at}}}""");
+
+        var created = await node.IndexAsync("i", unique: false, "s", "n");
+
+        const string Body = """{"name":"i","columns":["s","n"],"unique":false,"state":"ready","rows":3,"bytes":62}""";
+        Assert.Equal((201, Body), (created.Status, created.Text));
+        Assert.Equal(200, (await node.IndexAsync("i", unique: false, "s", "n")).Status);
+        Assert.Equal("table-conflict", (await node.IndexAsync("i", unique: true, "s", "n")).Code);
+        Assert.Equal($$"""{"indexes":[{{Body}}]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
+        Assert.Equal("r0002 r0001 r0000", await node.KeysAsync("index=i"));
+        var before = node.Store.Applied.Revision;
+
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t/indexes/i")).Status);
+        Assert.Equal("no-such-index", (await node.SendAsync("DELETE", "/v1/tables/t/indexes/i")).Code);
+        Assert.Equal("no-such-index", (await node.GetAsync("/v1/tables/t/rows?index=i")).Code);
+        Assert.Equal("r0002 r0001 r0000", await node.KeysAsync($"index=i&rev={before}"));
+        using var rows = node.Store.Read();
+        Assert.Equal(default, rows.SizeOf(TableIndex.Of(rows, "t", before)[0].Entries));
+    }
+
+    [Theory]
+    [InlineData("where=u:eq:u7", 1)]
+    [InlineData("where=u:eq:none", 0)]
+    [InlineData("where=s:eq:x&where=n:eq:7.0", 1)]
+    [InlineData("where=s:eq:x", 50)]
+    [InlineData("index=i&where=s:eq:x&where=n:ge:10&where=n:lt:15", 5)]
+    [InlineData("index=i&where=s:eq:x&order=desc&limit=3", 4)]
+    [InlineData("index=i&prefix=r001", 10)]
+    [InlineData("where=n:gt:7&count=true", 50)]
+    public async Task List_says_how_many_rows_it_read(string query, int scanned)
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("i", unique: false, "s", "n");
+        await node.IndexAsync("u", unique: true, "u");
+        await node.FillAsync("r", 50, at => $$"""{"s":"x","n":{{at}},"u":"u{{at}}"}""");
+
+        Assert.Equal($"{scanned}", (await node.GetAsync($"/v1/tables/t/rows?{query}"))["Raft-Scanned"]);
+    }
+
+    [Fact]
+    public async Task Long_list_ends_with_the_number_of_rows_that_it_read()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("i", unique: false, "n");
+        await node.FillAsync("r", 300, at => $$"""{"n":{{-at}},"s":"{{new string('x', 2000)}}"}""");
+
+        var all = await node.GetAsync("/v1/tables/t/rows?index=i");
+
+        Assert.Equal(Enumerable.Range(0, 300).Reverse().Select(at => $"r{at:d4}"), all.Keys());
+        Assert.Equal(300, all.Json.GetProperty("scanned").GetInt32());
+    }
+
+    [Fact]
+    public async Task Unique_index_rejects_a_second_row_but_allows_nulls_and_swaps()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("u", unique: true, "u", "n");
+        await node.RowAsync("first", """{"u":"x","n":1}""");
+        await node.RowAsync("b", """{"u":"x","n":2}""");
+
+        var second = await node.RowAsync("c", """{"u":"\u0078","n":10e-1}""");
+
+        Assert.Equal((409, "unique-violation"), (second.Status, second.Code));
+        Assert.Equal("u", second.Json.GetProperty("index").GetString());
+        Assert.DoesNotContain("first", second.Text, StringComparison.Ordinal);
+        Assert.Equal(
+            409,
+            (
+                await node.SendAsync("PATCH", "/v1/tables/t/rows/b", """{"n":1}""", "Content-Type: application/json")
+            ).Status
+        );
+        Assert.Equal(
+            409,
+            (await node.TransactAsync(PutOf("c", """{"u":"y","n":1}"""), PutOf("d", """{"u":"y","n":1}"""))).Status
+        );
+        Assert.Equal(200, (await node.TransactAsync(PutOf("c", """{"u":"x"}"""), PutOf("d", """{"u":"x"}"""))).Status);
+        Assert.Equal(
+            200,
+            (await node.TransactAsync(PutOf("first", """{"u":"x","n":2}"""), PutOf("b", """{"u":"x","n":1}"""))).Status
+        );
+        Assert.Equal("c d b first", await node.KeysAsync("index=u"));
+    }
+
+    [Fact]
+    public async Task Else_branch_of_a_large_range_delete_can_not_violate_an_index()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("u", unique: true, "u");
+        await node.FillAsync("r", 1001, at => $$"""{"u":"{{at}}"}""");
+
+        var answer = await node.SendAsync(
+            "POST",
+            "/v1/txn",
+            $$"""
+            {"if":[{"key":"none","exists":true}],"then":[{"op":"deleteRange","table":"t","prefix":"r"}],
+             "else":[{{PutOf("x", """{"u":"7"}""")}}]}
+            """
+        );
+
+        Assert.Equal("unique-violation", answer.Code);
+    }
+
+    [Fact]
+    public async Task Upload_loses_only_the_write_that_violates_an_index()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("u", unique: true, "u");
+        static string Write(string key, string value) =>
+            $$$"""{"id":"{{{key}}}","rows":[{"table":"t","key":"{{{key}}}","value":{"u":"{{{value}}}"}}]}""";
+
+        var body = $$"""{"writes":[{{Write("a", "x")}},{{Write("b", "x")}},{{Write("c", "y")}}]}""";
+        var uploaded = await node.SendAsync("POST", "/v1/uploads", body);
+
+        Assert.Contains("unique index 'u'", uploaded.Text, StringComparison.Ordinal);
+        Assert.Equal("a c", await node.KeysAsync("index=u"));
+    }
+
+    [Fact]
+    public async Task Build_goes_on_under_writes_and_a_new_builder_continues_it()
+    {
+        await using var node = await StartAsync();
+        await node.FillAsync("r", 1200, at => $$"""{"u":"{{at}}"}""");
+        Assert.Equal("building", (await node.IndexAsync("u", unique: true, "u")).Json.State());
+        await using var first = new IndexBuilder(node.Services);
+
+        await first.StepAsync(Cancellation);
+
+        Assert.Equal(Operation.StepIndex.MaxKeys, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
+        var early = await node.GetAsync("/v1/tables/t/rows?index=u");
+        Assert.Equal((503, "index-not-ready"), (early.Status, early.Code));
+        Assert.True(early.Json.GetProperty("retryable").GetBoolean());
+        Assert.Equal("r1100", await node.KeysAsync("where=u:eq:1100"));
+
+        // These come after the builder has read its keys, and before its step is applied.
+        node.Consensus.BeforeProposal = async () =>
+        {
+            node.Consensus.BeforeProposal = null;
+            await node.RowAsync("r0600", """{"u":"changed"}""");
+            await node.RowAsync("r0600a", """{"u":"600"}""");
+            await node.SendAsync("DELETE", "/v1/tables/t/rows/r0601");
+        };
+        await node.FinishAsync();
+
+        Assert.Equal("r0600a", await node.KeysAsync("index=u&where=u:eq:600"));
+        await node.AssertVerifiedAsync("u");
+    }
+
+    [Theory, InlineData(3), InlineData(700)]
+    public async Task Unique_build_that_meets_duplicates_fails_and_can_be_repeated(int count)
+    {
+        await using var node = await StartAsync();
+        await node.FillAsync("r", count, at => $$"""{"u":"{{at}}"}""");
+        await node.RowAsync("z", """{"u":"1"}""");
+
+        await node.IndexAsync("u", unique: true, "u");
+        await node.FinishAsync();
+
+        var failed = await node.StateAsync("u");
+        Assert.Equal(("failed", 0), (failed.State(), failed.GetProperty("rows").GetInt32()));
+        Assert.Equal("""["r0001","z"]""", failed.GetProperty("duplicates").GetRawText());
+        Assert.False((await node.GetAsync("/v1/tables/t/rows?index=u")).Json.GetProperty("retryable").GetBoolean());
+
+        await node.SendAsync("DELETE", "/v1/tables/t/rows/z");
+        Assert.Equal(200, (await node.IndexAsync("u", unique: true, "u")).Status);
+        await node.FinishAsync();
+        await node.AssertVerifiedAsync("u");
+    }
+
+    [Fact]
+    public async Task Entries_that_a_large_delete_leaves_are_ignored_and_swept()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("u", unique: true, "u");
+        await node.FillAsync("r", 1100, at => $$"""{"u":"{{at}}"}""");
+
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r");
+
+        Assert.Equal(1100, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
+        Assert.Equal(201, (await node.RowAsync("a", """{"u":"5"}""")).Status);
+        Assert.Equal(201, (await node.RowAsync("r0006", """{"u":"new"}""")).Status);
+        Assert.Equal("a r0006", await node.KeysAsync("index=u"));
+        Assert.EndsWith(
+            ":2}",
+            (await node.GetAsync("/v1/tables/t/rows?index=u&count=true")).Text,
+            StringComparison.Ordinal
+        );
+        await node.FinishAsync();
+        Assert.Equal(2, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
+        await node.AssertVerifiedAsync("u");
+    }
+
+    [Theory, InlineData(2), InlineData(1100)]
+    public async Task Dropped_table_takes_its_indexes_with_it(int count)
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("u", unique: true, "u");
+        await node.IndexAsync("n", unique: false, "n");
+        await node.FillAsync("r", count, at => $$"""{"u":"{{at}}"}""");
+        var before = node.Store.Applied.Revision;
+
+        Assert.Equal(before + 1, (await node.SendAsync("DELETE", "/v1/tables/t")).Revision);
+        await node.DefineAsync();
+
+        Assert.Equal("""{"indexes":[]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
+        using var rows = node.Store.Read();
+        Assert.All(TableIndex.Of(rows, "t", before), index => Assert.Equal(default, rows.SizeOf(index.Entries)));
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData(""",{"name":"x","type":"any","nullable":true}""")]
+    public async Task Indexed_column_can_not_be_dropped_or_change_its_type(string changed)
+    {
+        await using var node = await StartAsync(""",{"name":"x","type":"number"}""");
+        await node.IndexAsync("x", unique: false, "x");
+
+        var rejected = await node.DefineAsync(changed);
+
+        Assert.Equal(("table-conflict", "x"), (rejected.Code, rejected.Json.GetProperty("index").GetString()));
+        Assert.Equal(200, (await node.DefineAsync(""",{"name":"x","type":"number","nullable":true}""")).Status);
+        Assert.Equal("ready", (await node.StateAsync("x")).State());
+    }
+
+    [Fact]
+    public async Task Index_fails_if_a_definition_without_its_column_gets_into_the_log()
+    {
+        await using var node = await StartAsync(""",{"name":"x","type":"number"}""");
+        node.Consensus.BeforeProposal = async () =>
+        {
+            node.Consensus.BeforeProposal = null;
+            await node.IndexAsync("x", unique: false, "x");
+        };
+
+        await node.DefineAsync();
+
+        Assert.Contains("lacks the column 'x'", (await node.StateAsync("x")).GetProperty("error").GetString());
+    }
+
+    [Theory]
+    [InlineData("""{}""", false, 409)]
+    [InlineData("""{"columns":[{"name":"s","type":"string"}],"leaderless":{}}""", false, 409)]
+    [InlineData("""{"columns":[{"name":"s","type":"string"}],"sites":["eu","us"]}""", true, 409)]
+    [InlineData("""{"columns":[{"name":"s","type":"string"}],"sites":["eu","us"]}""", false, 201)]
+    [InlineData("""{"columns":[{"name":"s","type":"array"}]}""", false, 400)]
+    public async Task Kind_of_table_decides_which_indexes_it_can_have(string definition, bool unique, int status)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t", definition)).Status);
+
+        Assert.Equal(status, (await node.IndexAsync("i", unique, "s")).Status);
+    }
+
+    [Fact]
+    public async Task Table_with_a_unique_index_can_not_be_shared()
+    {
+        await using var node = await StartAsync();
+        await node.SendAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        await node.IndexAsync("u", unique: true, "u");
+
+        var shared = await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Columns}}],"sites":["eu","us"]}""");
+
+        Assert.Equal("table-conflict", shared.Code);
+    }
+
+    [Fact]
+    public async Task Index_beyond_the_limit_of_a_table_is_rejected()
+    {
+        await using var node = await StartAsync();
+        for (var at = 0; at < TableIndex.MaxPerTable; at++)
+        {
+            Assert.Equal(201, (await node.IndexAsync($"i{at}", unique: false, "s")).Status);
+        }
+
+        Assert.Equal("table-conflict", (await node.IndexAsync("more", unique: false, "s")).Code);
+    }
+
+    [Fact]
+    public void Index_needs_state_version_7() =>
+        Assert.Equal(7, new Operation.DefineIndex("t", "i", ["s"], IsUnique: false).OldestFormat());
+
+    [Theory, InlineData("from=1"), InlineData("from=0"), InlineData("from=1&table=$indexes")]
+    public async Task Feed_shows_nothing_of_indexes(string query)
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("gone", unique: false, "s");
+        await node.IndexAsync("kept", unique: false, "s");
+        await node.RowAsync("a", """{"s":"x"}""");
+        await node.SendAsync("DELETE", "/v1/tables/t/indexes/gone");
+
+        var feed = await node.GetAsync($"/v1/changes?{query}", "Accept: application/json");
+
+        Assert.DoesNotContain("\"$index", feed.Text, StringComparison.Ordinal);
+        Assert.Equal(!query.Contains('$'), feed.Text.Contains("\"key\":\"a\"", StringComparison.Ordinal));
+    }
+}
