@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Replica;
 
@@ -31,7 +32,7 @@ internal sealed class TableShape
         {
             var isNullable = column.TryGetProperty("nullable", out var nullable) && nullable.GetBoolean();
             _columns[column.GetProperty("name").GetString()!] = new Column(
-                column.GetProperty("type").GetString()!,
+                ColumnKind.Nearest(column.GetProperty("type").GetString()),
                 isNullable,
                 column.TryGetProperty("default", out var defaultValue) ? ConstantOf(defaultValue) : NullIf(isNullable),
                 IsMerged: column.TryGetProperty("merge", out _)
@@ -135,19 +136,9 @@ internal sealed class TableShape
             _ => RowJson.BytesOf(json),
         };
 
-    private sealed record Column(string Type, bool IsNullable, byte[]? Default, bool IsMerged)
+    private sealed record Column(ColumnKind Type, bool IsNullable, byte[]? Default, bool IsMerged)
     {
-        /// <summary>Whether a value is present and has the column's type, which its first character reveals.</summary>
-        public bool Accepts(byte[]? json) =>
-            json is not null
-            && (char)json[0] switch
-            {
-                'n' => IsNullable,
-                '"' => Type is "string" or "any",
-                '{' => Type is "object" or "any",
-                '[' => Type is "array" or "any",
-                't' or 'f' => Type is "boolean" or "any",
-                _ => Type is "number" or "any",
-            };
+        /// <summary>Whether a value is present and has the column's type.</summary>
+        public bool Accepts(byte[]? json) => json is not null && (json[0] == 'n' ? IsNullable : Type.Holds(json));
     }
 }

@@ -161,6 +161,9 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
         return Contains(bound.Span) ? bound : End;
     }
 
+    /// <summary>The keys that are in both ranges.</summary>
+    public KeyRange Within(KeyRange other) => new(Clamp(other.Start), other.End.IsEmpty ? End : Clamp(other.End));
+
     /// <summary>Every key that begins with <paramref name="prefix"/> (all keys for an empty one).</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {

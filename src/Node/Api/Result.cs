@@ -37,6 +37,9 @@ internal abstract record Result
     /// </summary>
     public sealed record TableDefined(long Revision, long Version, bool Existed, DefinitionNotes Notes) : Result;
 
+    /// <summary>One column was added, changed or dropped.</summary>
+    public sealed record ColumnChanged(long Revision, Table Table, bool IsNew) : Result;
+
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
     public sealed record Inserted(string Table, string Key, long Revision, long Version, long Lease) : Result;
 

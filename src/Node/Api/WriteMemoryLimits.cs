@@ -197,9 +197,15 @@ internal sealed class WriteMemoryLimits
         // therefore ends at a quarter above the limit.
         using var rows = request.ReadRows();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
-        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : leasesAreFull;
+        return Growth.WritesWithTtl(transaction).All(Passes) ? null : leasesAreFull;
 
-        bool HasLease(Operation.Put put) =>
-            !put.KeyIsRevision && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 };
+        bool Passes(Operation write) =>
+            write switch
+            {
+                Operation.Add add => rows.Get(add.Table, add.Key.Span, rows.Position.Revision) is not null,
+                Operation.Put { KeyIsRevision: false } put => mayRenew
+                    && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 },
+                _ => false,
+            };
     }
 }

@@ -230,6 +230,18 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             return call.RejectAsync(problem);
         }
 
+        return UnreadBody.IsIn(call, Verbs[call.Verb]) ? CheckBodyAndRunAsync(call) : RunAsync(call);
+    }
+
+    private async ValueTask CheckBodyAndRunAsync(Call call) =>
+        await (
+            await UnreadBody.CheckAsync(call, this, Verbs[call.Verb]) is { } ignored
+                ? RejectAsync(call, ignored)
+                : RunAsync(call)
+        );
+
+    private ValueTask RunAsync(Call call)
+    {
         var isOfTable = call.TableText.Length > 0;
         if (IsRowRequest && isOfTable && Coverage.AsksForAllWrites(call))
         {

@@ -6,12 +6,16 @@ namespace RaftCluster.Node.Http;
 /// <summary>One HTTP method of a route, with its handler and its description.</summary>
 /// <param name="Verb">The HTTP method.</param>
 /// <param name="Describe">
-/// Builds its description. Only the OpenAPI document calls it, so it costs nothing at startup.
+/// Builds its description. It is called on demand, so it costs nothing at startup.
 /// </param>
 /// <param name="HasHead">Whether the same handler serves HEAD.</param>
 internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec> Describe, bool HasHead = false)
 {
+    private object? _takesBody;
+
     public bool IsHead => Verb == "HEAD";
+
+    public bool TakesBody => (bool)(_takesBody ??= Describe().Body is not null);
 
     /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
     public bool StaysOpen { get; init; }

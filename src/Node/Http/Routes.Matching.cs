@@ -21,6 +21,7 @@ internal static partial class Routes
     private const string TableRoot = "/v1/tables/";
     private const string RowsPart = "/rows";
     private const string IndexesPart = "/indexes/";
+    private const string ColumnsPart = "/columns/";
     private const string HoldersPart = "/holders/";
 
     /// <summary>Finds a request's route and passes the request to it.</summary>
@@ -113,6 +114,12 @@ internal static partial class Routes
         {
             call.SetPathParts(table, keyStart: tableEnd + HoldersPart.Length);
             return _tableHolders;
+        }
+
+        if (rest.StartsWith(ColumnsPart, StringComparison.Ordinal))
+        {
+            call.SetPathParts(table, keyStart: tableEnd + ColumnsPart.Length);
+            return _tableColumn;
         }
 
         if (rest.StartsWith(RowsPart, StringComparison.Ordinal))

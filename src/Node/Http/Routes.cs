@@ -63,6 +63,15 @@ internal static partial class Routes
         CheckScope = EarlyRejection.CheckTable,
     };
 
+    private static readonly Route _tableColumn = new(
+        "/v1/tables/{table}/columns/{column}",
+        Put(Audited.As("column.define", WriteColumn.PutAsync), TableSpec.PutColumn),
+        Delete(Audited.As("column.drop", WriteColumn.DeleteAsync), TableSpec.DeleteColumn)
+    )
+    {
+        CheckScope = EarlyRejection.CheckTable,
+    };
+
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
         Get(TableDispatch.ByKindOfTable(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
@@ -360,6 +369,7 @@ internal static partial class Routes
             _tableReplicas,
             _tablePlacement,
             _tableHolders,
+            _tableColumn,
             .. _fixed,
             _lease,
             _lock,

@@ -45,24 +45,34 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Missing = default
     ) : Operation(Table)
     {
-        // The flags of the encoded form. The two bits above them hold Hides.
+        // The flags of the encoded form. Two bits among them hold Hides.
         private const int HasColumnFlag = 1;
         private const int MustExistFlag = 2;
         private const int HasMissingFlag = 4;
         private const int HidesShift = 3;
-        private const int FlagCount = HidesShift + 2;
+        private const int HasTtlFlag = 32;
+        private const int FlagCount = 6;
 
         private static readonly byte[] EmptyObject = "{}"u8.ToArray();
 
         /// <summary>The stored values of the member that count as missing, because reads hide them too.</summary>
         public HiddenValues Hides { get; init; }
 
+        /// <summary>The TTL of a row that it creates, as in <see cref="LeaseChoice"/>; 0 for none.</summary>
+        public long TtlMs { get; init; }
+
         internal override OperationKind Kind => OperationKind.Add;
 
         internal override string Label => "add";
 
         /// <summary>The oldest entry format that can encode it. A long key or hidden values need a later one.</summary>
-        internal override byte Format => Hides == HiddenValues.None ? FormatOf(Key) : EntryFormats.OfHiddenSummands;
+        internal override byte Format =>
+            this switch
+            {
+                { TtlMs: > 0 } => EntryFormats.OfExpiringCounters,
+                { Hides: not HiddenValues.None } => EntryFormats.OfHiddenSummands,
+                _ => FormatOf(Key),
+            };
 
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
@@ -72,7 +82,8 @@ public abstract partial record Operation
         internal static Add Read(scoped ref SpanReader reader)
         {
             var flags = reader.ReadFlags(FlagCount);
-            reader.Require(flags >> HidesShift <= (int)HiddenValues.OtherTypesAndNull, "flags are unknown");
+            var hides = (HiddenValues)((flags & ~HasTtlFlag) >> HidesShift);
+            reader.Require(hides <= HiddenValues.OtherTypesAndNull, "flags are unknown");
             return new Add(
                 reader.ReadTable(),
                 reader.ReadKey(),
@@ -84,7 +95,8 @@ public abstract partial record Operation
                     : reader.Slice(reader.U16("missing length"), "what is missing").ToArray()
             )
             {
-                Hides = (HiddenValues)(flags >> HidesShift),
+                Hides = hides,
+                TtlMs = (flags & HasTtlFlag) == 0 ? 0 : reader.I64("lease time"),
             };
         }
 
@@ -93,7 +105,8 @@ public abstract partial record Operation
             var flags =
                 (Column is null ? 0 : HasColumnFlag)
                 | (MustExist ? MustExistFlag : 0)
-                | (Missing.IsEmpty ? 0 : HasMissingFlag);
+                | (Missing.IsEmpty ? 0 : HasMissingFlag)
+                | (TtlMs > 0 ? HasTtlFlag : 0);
             writer.U8((byte)(flags | ((int)Hides << HidesShift)));
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
@@ -106,6 +119,11 @@ public abstract partial record Operation
             if (!Missing.IsEmpty)
             {
                 writer.ShortBytes(Missing.Span, ushort.MaxValue, "what is missing is within its limit");
+            }
+
+            if (TtlMs > 0)
+            {
+                writer.I64(TtlMs);
             }
         }
 
@@ -140,6 +158,10 @@ public abstract partial record Operation
             }
 
             BytesText.Write(json, "amount", Amount.Span);
+            if (TtlMs > 0)
+            {
+                json.WriteNumber("ttlMs", TtlMs);
+            }
         }
 
         private OperationResult.Added? AddToValue(Overlay rows, Row? row)
@@ -150,8 +172,13 @@ public abstract partial record Operation
             }
 
             var contentType = row is null ? "text/plain" : row.ContentType;
-            return new OperationResult.Added(sum, rows.Put(Table, Key.Span, contentType, sum, row?.Lease ?? 0));
+            return new OperationResult.Added(
+                sum,
+                rows.Put(Table, Key.Span, contentType, sum, row?.Lease ?? NewLease(rows))
+            );
         }
+
+        private long NewLease(Overlay rows) => TtlMs > 0 ? Put.GetOrCreateImplicitLease(rows, TtlMs) : 0;
 
         private OperationResult.Added? AddToColumn(Overlay rows, Row? row, string column)
         {
@@ -188,7 +215,15 @@ public abstract partial record Operation
             patch.Write(sum);
             patch.Write("}"u8);
             // A missing row is patched as if it were an empty object.
-            row ??= new Row(Key, EmptyObject, SystemTables.ContentType, Revision: 0, Created: 0, Version: 0);
+            row ??= new Row(
+                Key,
+                EmptyObject,
+                SystemTables.ContentType,
+                Revision: 0,
+                Created: 0,
+                Version: 0,
+                NewLease(rows)
+            );
             return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
                 ? new OperationResult.Added(sum, version)
                 : null;

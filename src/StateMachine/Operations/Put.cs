@@ -102,7 +102,7 @@ public abstract partial record Operation
 
             if (Lease.TtlMs > 0)
             {
-                lease = GetOrCreateImplicitLease(rows);
+                lease = GetOrCreateImplicitLease(rows, Lease.TtlMs);
             }
 
             var version = rows.Put(Table, key, ContentType, Value, lease);
@@ -150,12 +150,12 @@ public abstract partial record Operation
         }
 
         /// <summary>The lease that all puts of this transaction with a TTL share.</summary>
-        private long GetOrCreateImplicitLease(Overlay rows)
+        internal static long GetOrCreateImplicitLease(Overlay rows, long ttlMs)
         {
             // It does not exist if no put has created it yet (the id is 0), or if it has ended with its last row.
             if (!LeaseExists(rows, rows.ImplicitLease))
             {
-                rows.ImplicitLease = LeaseRules.Create(rows, Lease.TtlMs, owner: null, isImplicit: true);
+                rows.ImplicitLease = LeaseRules.Create(rows, ttlMs, owner: null, isImplicit: true);
             }
 
             return rows.ImplicitLease;

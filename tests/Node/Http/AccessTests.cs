@@ -101,6 +101,8 @@ public sealed partial class AccessTests : IDisposable
             [
                 "PUT /v1/tables/{table}",
                 "DELETE /v1/tables/{table}",
+                "PUT /v1/tables/{table}/columns/{column}",
+                "DELETE /v1/tables/{table}/columns/{column}",
                 "GET /v1/snapshot",
                 "POST /v1/compact",
                 "POST /v1/members",
@@ -560,6 +562,7 @@ public sealed partial class AccessTests : IDisposable
         route
             .Replace("{key}", "a", StringComparison.Ordinal)
             .Replace("{table}", "kv", StringComparison.Ordinal)
+            .Replace("{column}", "c", StringComparison.Ordinal)
             .Replace("{id}", "7", StringComparison.Ordinal)
             .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
             .Replace("{name}", "l", StringComparison.Ordinal)

@@ -39,7 +39,10 @@ internal static class ApiTour
         200 PUT /v1/tables/t/rows/r?lease=LARGE {"n":2}
         200 GET /v1/tables/t/rows/r
         200 GET /v1/tables/t/rows
+        201 PUT /v1/tables/t/columns/at {"type":"string","format":"date-time","nullable":true}
+        200 PUT /v1/tables/t/columns/n {"name":"n","type":"number","nullable":true}
         200 GET /v1/tables/t
+        200 DELETE /v1/tables/t/columns/at
         200 GET /v1/tables/kv
         201 PUT /v1/tables/t/indexes/i {"columns":["n"],"unique":true}
         200 PUT /v1/tables/t/indexes/i {"columns":["n"],"unique":true}

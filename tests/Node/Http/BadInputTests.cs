@@ -58,7 +58,7 @@ public sealed class BadInputTests
             { "GET", "/v1/kv/a", ["Raft-Consistency: bounded", "Raft-Max-Staleness: soon"], "Raft-Max-Staleness" },
             { "GET", "/v1/kv/a", ["Raft-Fallback: follower"], "Raft-Fallback" },
             { "GET", "/v1/kv?start=b&end=a", [], "end" },
-            { "GET", "/v1/kv?prefix=a&start=b", [], "prefix" },
+            { "GET", "/v1/kv?prefix=a&start=b&end=a", [], "end" },
             { "GET", "/v1/tables/t/rows?prefix=%ff", [], "prefix" },
             { "GET", $"/v1/tables/t/rows?start={_long}", [], "start" },
             { "GET", "/v1/kv?limit=0", [], "limit" },

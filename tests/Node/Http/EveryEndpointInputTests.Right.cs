@@ -8,6 +8,7 @@ public sealed partial class EveryEndpointInputTests
         path.Replace("{key}", path.Contains("/rows/", StringComparison.Ordinal) ? "r" : "a", StringComparison.Ordinal)
             .Replace("{table}", "t", StringComparison.Ordinal)
             .Replace("{index}", "i", StringComparison.Ordinal)
+            .Replace("{column}", "c", StringComparison.Ordinal)
             .Replace("{id}", "4", StringComparison.Ordinal)
             .Replace("{name}", "l", StringComparison.Ordinal)
             .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
@@ -21,6 +22,7 @@ public sealed partial class EveryEndpointInputTests
             "PUT /v1/tables/{table}" => """{"columns":[]}""",
             "PUT /v1/tables/{table}/indexes/{index}" => """{"columns":["s"]}""",
             "POST /v1/tables/{table}/indexes/{index}/verify" => "",
+            "PUT /v1/tables/{table}/columns/{column}" => """{"type":"any","nullable":true}""",
             "PUT /v1/tokens/{name}" => """{"role":"read"}""",
             "PUT /v1/issuers/{name}" => $$"""{"issuer":"i","audience":"a","keys":{"keys":[{{ApiTour.PublicKey}}]} }""",
             "PUT /v1/sites/{name}" => """{"own":true}""",

@@ -24,6 +24,7 @@ public sealed partial class EveryEndpointInputTests
         ["path table"] = ["t!", "%ff", "0t", new string('t', 129)],
         ["path index"] = ["i!", "%ff", "0i", new string('i', 129)],
         ["query index"] = ["i!", ""],
+        ["path column"] = ["", "%ff", "a:b", new string('c', 129)],
         ["path id"] = ["0", "-1", "x", "1/2", "99999999999999999999"],
         ["path id /v1/members/{id}"] = ["", "%ff", "a%20b", "a/b", new string('m', 65)],
         ["path device"] = ["", "%ff", "token/ada", new string('g', 64)],
@@ -124,6 +125,17 @@ public sealed partial class EveryEndpointInputTests
             ("""{"columns":[{"type":"any"}]}""", "columns[0].name"),
             ("""{"columns":[{"name":"a","type":"number","default":"x"}]}""", "columns[0].default"),
             ("""{"key":"made"}""", "key"),
+        ],
+        ["PUT /v1/tables/{table}/columns/{column}"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("{}", "type"),
+            ("""{"name":"other","type":"any"}""", "name"),
+            ("""{"type":"any","nulable":true}""", "nulable"),
+            ("""{"type":"number","format":"date-time"}""", "format"),
+            ("""{"type":"string","format":"date-time","default":"uuid"}""", "default"),
+            ("""{"type":"string","default":"getdate()"}""", "default"),
         ],
         ["POST /v1/tables/{table}/rows"] =
         [
@@ -387,7 +399,7 @@ public sealed partial class EveryEndpointInputTests
         ("PUT", "/v1/kv/a?ttl=10s&lease=5", [], "v", "lease"),
         ("PUT", "/v1/kv/a?ttl=10s&ttl=10s", [], "v", "ttl"),
         ("POST", "/v1/tables/t/rows?ttl=10s&lease=5", [], """{"s":"x"}""", "lease"),
-        ("GET", "/v1/kv?prefix=a&start=b", [], null, "prefix"),
+        ("DELETE", "/v1/kv?all=true&start=b", [], null, "prefix"),
         ("GET", "/v1/tables/t/rows?start=b&end=a", [], null, "end"),
         ("GET", "/v1/kv?where=n:eq:1", [], null, "where"),
         ("DELETE", "/v1/kv?prefix=", [], null, "prefix"),

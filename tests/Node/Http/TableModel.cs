@@ -16,19 +16,37 @@ internal sealed class TableModel
     /// <returns>Whether that can be.</returns>
     public bool Define(List<ModelColumn> columns, bool isNew)
     {
-        foreach (var column in columns)
+        var stricter = columns
+            .Select(column => (Before: _columns.Find(other => other.Name == column.Name), After: column))
+            .Where(change =>
+                change.Before is not { } before
+                    ? !change.After.Nullable && change.After.Default is null
+                    : (change.After.Type != before.Type && change.After.Type != "any")
+                        || (before.Nullable && !change.After.Nullable)
+            )
+            .ToList();
+        foreach (var (before, after) in stricter)
         {
-            var before = _columns.Find(other => other.Name == column.Name);
-            var fits =
-                isNew
-                || (
-                    before is null
-                        ? column.Nullable || column.Default is not null
-                        : (column.Type == before.Type || column.Type == "any") && (column.Nullable || !before.Nullable)
-                );
-            if (!fits)
+            var values = _rows.Values.Select(row =>
+                before is null ? row.GetValueOrDefault(after.Name, "null") : Shown(row, before)
+            );
+            if (!values.All(value => value == "null" ? after.Nullable : IsOf(value, after.Type)))
             {
                 return false;
+            }
+        }
+
+        // What a row hid stays hidden.
+        foreach (var (before, after) in stricter.Where(change => change.Before is not null))
+        {
+            foreach (var row in _rows.Values.Where(row => !Shows(row, before!) && Shows(row, after)))
+            {
+                row.Remove(after.Name);
+            }
+
+            if (_earlier.TryGetValue(after.Name, out var earlier) && !IsOf(earlier, after.Type))
+            {
+                _earlier.Remove(after.Name);
             }
         }
 
@@ -144,9 +162,10 @@ internal sealed class TableModel
     }
 
     private string Shown(Dictionary<string, string> row, ModelColumn column) =>
-        row.TryGetValue(column.Name, out var value) && (value == "null" ? column.Nullable : IsOf(value, column.Type))
-            ? value
-            : _earlier.GetValueOrDefault(column.Name) ?? "null";
+        Shows(row, column) ? row[column.Name] : _earlier.GetValueOrDefault(column.Name) ?? "null";
+
+    private static bool Shows(Dictionary<string, string> row, ModelColumn column) =>
+        row.TryGetValue(column.Name, out var value) && (value == "null" ? column.Nullable : IsOf(value, column.Type));
 
     private bool Fits(KeyValuePair<string, string> member) =>
         _columns.Find(column => column.Name == member.Key) is { } column

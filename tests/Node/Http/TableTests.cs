@@ -157,6 +157,11 @@ public sealed class TableTests
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", before);
+        var row =
+            before.Contains("nullable", StringComparison.Ordinal) || field != "a" ? "{}"
+            : before.Contains("any", StringComparison.Ordinal) ? """{"a":1}"""
+            : """{"a":"x"}""";
+        Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/r", row)).Status);
 
         var answer = await node.SendAsync("PUT", "/v1/tables/t", after);
 
@@ -164,7 +169,7 @@ public sealed class TableTests
             (409, "table-conflict", "not-applied", field),
             (answer.Status, answer.Code, answer.Outcome, answer.Field)
         );
-        Assert.Equal(1, node.Store.Applied.Revision);
+        Assert.Equal(2, node.Store.Applied.Revision);
     }
 
     [Theory]

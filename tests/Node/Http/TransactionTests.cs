@@ -291,7 +291,7 @@ public sealed class TransactionTests
             { """{"then":[{"op":"delete","table":"$locks","key":"a"}]}""", "then[0].table" },
             { """{"then":[{"op":"get","table":"t t","key":"a"}]}""", "then[0].table" },
             { """{"then":[{"op":"deleteRange"}]}""", "then[0]" },
-            { """{"then":[{"op":"deleteRange","prefix":"a","start":"b"}]}""", "then[0].prefix" },
+            { """{"then":[{"op":"deleteRange","prefix":"a","start":"b","end":"a"}]}""", "then[0].end" },
             { """{"then":[{"op":"range","start":"b","end":"a"}]}""", "then[0].end" },
             { """{"then":[{"op":"range","limit":1001}]}""", "then[0].limit" },
             { """{"then":[{"op":"range","order":"up"}]}""", "then[0].order" },

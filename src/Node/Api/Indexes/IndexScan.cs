@@ -138,7 +138,9 @@ internal sealed class IndexScan
         [
             .. filters.Select(where =>
             {
-                _ = where.Bind(definition, out var json, out _);
+                // In a column that can't be null, null means that text.
+                _ = where.Bind(definition, out var bound);
+                var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
                 return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
             }),
         ];

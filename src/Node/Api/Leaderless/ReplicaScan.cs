@@ -19,8 +19,6 @@ internal sealed class ReplicaScan(
     /// <summary>After skipping this many deleted and expired rows, the response ends before its limit.</summary>
     private const long MaxSkipped = 10_000;
 
-    /// <summary>Gives a stored row the columns that the table has now, for the filter.</summary>
-    private readonly RowShape _shape = new(table.Definition);
     private RowPage? _page;
     private byte[]? _lastKey;
     private long _skipped;
@@ -91,7 +89,7 @@ internal sealed class ReplicaScan(
         _page = _page with { Rows = [] };
         foreach (var (key, row) in rows)
         {
-            if (filter is not null && !filter.Accepts(_shape.Apply(row.Value)))
+            if (filter is not null && !filter.Accepts(row.Value))
             {
                 continue;
             }

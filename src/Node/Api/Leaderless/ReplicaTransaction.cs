@@ -69,6 +69,12 @@ internal static class ReplicaTransaction
     {
         for (var index = 0; index < steps.Count; index++)
         {
+            if (input.Then[index].Lease.TtlMs > 0)
+            {
+                const string Detail = "is for a table with a leader: give this table a default ttl";
+                return new ValidationError("ttl", Detail).In(input.Then[index].Path);
+            }
+
             if (RowSteps.Check(table.Definition, steps[index]) is { } error)
             {
                 return error.In(input.Then[index].Path);

@@ -148,10 +148,15 @@ internal static class RowSteps
             return reader.Fault ?? new ValidationError("column", "is missing");
         }
 
+        if (kind == StepKind.Patch)
+        {
+            var error = PatchInput.Read(definition, value!.Value, out var patch);
+            step = new RowStep(kind, column, patch);
+            return error?.In("value");
+        }
+
         // An addition without "by" adds 1.
         step = new RowStep(kind, column, value is { } specified ? JsonText.Of(specified) : "1"u8.ToArray());
-        return kind == StepKind.Patch
-            ? PatchInput.Read(definition, value!.Value, out _)?.In("value")
-            : Check(definition, step);
+        return Check(definition, step);
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
@@ -27,7 +28,7 @@ internal static class LeaseChecks
     private static Problem? ReadTtl(string text, TimeSpan max, out long milliseconds)
     {
         milliseconds = 0;
-        if (!Duration.TryParse(text, out var ttl))
+        if (!Measures.TryReadTime(text, out var ttl))
         {
             return Problem.Malformed("ttl", $"ttl is no time: {Duration.Syntax}");
         }
@@ -35,7 +36,7 @@ internal static class LeaseChecks
         milliseconds = (long)ttl.TotalMilliseconds;
         return ttl >= MinTtl && ttl <= max
             ? null
-            : Problem.Malformed("ttl", $"ttl is {Duration.Format(MinTtl)} to {Duration.Format(max)}");
+            : Problem.Malformed("ttl", $"ttl is {Duration.Format(MinTtl)} to {Measures.Format(max)}");
     }
 
     /// <summary>Checks an owner's name.</summary>

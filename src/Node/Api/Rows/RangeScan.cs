@@ -293,7 +293,10 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private bool Matches(Row row)
     {
         _scanned += row.Key.IsEmpty ? 0 : 1;
-        return !row.Key.IsEmpty && (_filter is null || _filter.Accepts(_form.ValueOf(row)));
+
+        // A filter needs no shaped row, but must not test what the caller may not read.
+        return !row.Key.IsEmpty
+            && (_filter is null || _filter.Accepts(_form.HidesPasswords ? _form.ValueOf(row) : row.Value));
     }
 
     /// <summary>The progress of the response.</summary>

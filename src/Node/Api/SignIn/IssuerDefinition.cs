@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -121,7 +122,39 @@ internal sealed record IssuerDefinition(
     {
         foreach (var member in Json.EnumerateObject().Where(static member => !_readOnlyMembers.Contains(member.Name)))
         {
+            Write(json, member, isLimit: false);
+        }
+    }
+
+    /// <summary>Writes a limit of <c>2000.0</c> as <c>2000</c>, because clients read limits as integers.</summary>
+    private static void Write(Utf8JsonWriter json, JsonProperty member, bool isLimit)
+    {
+        isLimit |= member.Name is "limits" or "subjectLimits" or "maxBytes";
+        if (isLimit && WholeNumber.Of(member.Value) is { } number)
+        {
+            json.WriteNumber(member.Name, number);
+        }
+        else if (isLimit && member.Value.ValueKind == JsonValueKind.Object)
+        {
+            json.WritePropertyName(member.Name);
+            WriteObject(member.Value);
+        }
+        else if (member.Name == "rules" && member.Value.ValueKind == JsonValueKind.Array)
+        {
+            json.WriteStartArray(member.Name);
+            member.Value.EnumerateArray().ToList().ForEach(WriteObject);
+            json.WriteEndArray();
+        }
+        else
+        {
             member.WriteTo(json);
+        }
+
+        void WriteObject(JsonElement value)
+        {
+            json.WriteStartObject();
+            value.EnumerateObject().ToList().ForEach(inner => Write(json, inner, isLimit));
+            json.WriteEndObject();
         }
     }
 

@@ -28,7 +28,7 @@ namespace RaftCluster.Node.Api;
 /// </remarks>
 /// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
-internal sealed class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
+internal class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
         "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
@@ -47,6 +47,18 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     // The warnings and the retained settings, for the response.
     private DefinitionNotes _notes = DefinitionNotes.None;
 
+    // The check of the rows that Prepare asks for, and the one that has run before it is called again.
+    private RowCheck? _neededCheck;
+    private RowCheck? _check;
+
+    protected string TableName => table;
+
+    /// <summary>A column that, if it is new, must not show the values from before a drop; null for none.</summary>
+    protected virtual string? EmptyColumn => null;
+
+    /// <summary>Derives the requested definition from the current one, if it depends on that.</summary>
+    protected virtual Problem? Specify(Table? existing, ref RequestedDefinition requested) => null;
+
     /// <summary>
     /// Lets a change that ends the sharing pass on a low disk. That frees space: it releases the history that other
     /// sites hold, and a table can be dropped only once it is not shared.
@@ -60,6 +72,9 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         Deadline deadline
     )
     {
+        // Prepare reports the error, once it knows that the table is up to date.
+        _ = Specify(RequestRouter.Find(request.Node, table), ref specified);
+
         // Only a table without a leader whose n is a number, and not "all", can be placed.
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)
         {
@@ -85,7 +100,30 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             }
         }
 
-        return await base.DecideAsync(request, key, deadline);
+        // Prepare answers Outdated if the rows must be checked first, and so does a check that was overtaken.
+        var decision = await base.DecideAsync(request, key, deadline);
+        while (ReferenceEquals(decision.Rejection, RowCheck.Outdated) && !deadline.IsExpired)
+        {
+            // Each step of the check must be applied before the next one.
+            if (request.Options.Durability == Durability.Leader)
+            {
+                request.Options.Durability = Durability.Quorum;
+            }
+
+            (_check, _neededCheck) = (_neededCheck, null);
+            try
+            {
+                var failure = _check is null ? null : await _check.RunAsync(deadline);
+                decision = failure ?? await base.DecideAsync(request, key, deadline);
+            }
+            finally
+            {
+                _check?.End();
+                _check = null;
+            }
+        }
+
+        return decision;
     }
 
     /// <summary>Builds the definition to store, step by step. Each step may reject it.</summary>
@@ -93,7 +131,15 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     {
         using var rows = request.ReadRows();
         var existing = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
-        if (MergeWithExisting(request, existing, out var requested, out var definition) is { } mergeError)
+        if (Specify(existing, ref specified) is { } unspecified)
+        {
+            return Plan.Reject(unspecified);
+        }
+
+        if (
+            MergeWithExisting(request, existing, out var requested, out var definition, out var checks) is
+            { } mergeError
+        )
         {
             return Plan.Reject(TableConflict(mergeError));
         }
@@ -123,10 +169,18 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             return Plan.Reject(problem);
         }
 
+        if (checks.Count > 0 && _check?.Covers(existing) != true)
+        {
+            _neededCheck = new RowCheck(request, existing!, checks);
+            return Plan.Reject(RowCheck.Outdated);
+        }
+
         // If the caller's precondition fails, Else reads the definition's row, so that the error can name its revision.
         var define = new Transaction(
             Requires: [new TableRequirement(table, RevisionOf(existing))],
-            If: Condition.From(SystemTables.Tables, _key, request.Options.When) is { } condition ? [condition] : [],
+            If: Condition.From(SystemTables.Tables, _key, PreconditionOf(request, existing)) is { } condition
+                ? [condition]
+                : [],
             Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
             Else: [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
         );
@@ -137,14 +191,17 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// <param name="existing">The table; null if it is new.</param>
     /// <param name="requested">The caller's definition, with the sharing that it inherits.</param>
     /// <param name="merged">The same, plus the values that older rows show in added columns.</param>
+    /// <param name="checks">What depends on the table's rows.</param>
     /// <returns>Why the table can't be changed like this; null if it can.</returns>
     private ValidationError? MergeWithExisting(
         RequestContext request,
         Table? existing,
         out TableDefinition requested,
-        out TableDefinition merged
+        out TableDefinition merged,
+        out List<ColumnCheck> checks
     )
     {
+        checks = [];
         requested = specified.Definition;
         merged = requested;
         if (existing is null)
@@ -152,8 +209,13 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             return null;
         }
 
+        if (DefinitionChange.KeepFormats(existing.Definition, ref requested) is { } unfit)
+        {
+            return unfit;
+        }
+
         if (
-            KeepsSharing(request, existing.Definition)
+            KeepsSharing(request, existing.Definition, requested)
             && SharingChange.InheritSharing(existing.Definition, ref requested) is { } error
         )
         {
@@ -163,9 +225,32 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         merged = requested;
 
         // A failed precondition is left to the transaction, which reports it instead of an error in the change.
-        return PreconditionHolds(request, existing)
-            ? DefinitionChange.Decide(existing.Definition, requested, out merged)
-            : null;
+        if (!PreconditionHolds(request, existing))
+        {
+            return null;
+        }
+
+        var before = existing.Definition;
+        if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
+        {
+            return impossible;
+        }
+
+        // Other sites and replicas take writes that this leader can't hold.
+        if (checks.Count > 0 && !(before is { Leaderless: null, Sites.IsEmpty: true } && merged.Sites.IsEmpty))
+        {
+            return checks[0].Error;
+        }
+
+        // Only a table's first definition has dropped nothing, unless it is the copy of another site's.
+        var mayHaveOldValues = existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0;
+        if (EmptyColumn is { } name && before.IndexOf(name) < 0 && mayHaveOldValues)
+        {
+            var column = merged.Columns[merged.IndexOf(name)];
+            checks = [new ColumnCheck(Before: null, column, checks.FirstOrDefault()?.Error) { StartsEmpty = true }];
+        }
+
+        return null;
     }
 
     /// <summary>Remembers what the response and the log will say about the new definition.</summary>
@@ -212,8 +297,12 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// Whether the caller's If-Match or If-None-Match holds. If not, the checks that use this are skipped, so that the
     /// transaction reports the failed precondition, and not an error that follows from it.
     /// </summary>
-    private static bool PreconditionHolds(RequestContext request, Table? existing) =>
-        request.Options.When.Accepts(RevisionOf(existing));
+    private bool PreconditionHolds(RequestContext request, Table? existing) =>
+        PreconditionOf(request, existing).Accepts(RevisionOf(existing));
+
+    /// <summary>The precondition held before a check of the rows, which gives the definition a new revision.</summary>
+    private Precondition PreconditionOf(RequestContext request, Table? existing) =>
+        _check?.Covers(existing) == true ? Precondition.None : request.Options.When;
 
     /// <summary>The revision of a table's definition; 0 if there is no table.</summary>
     private static long RevisionOf(Table? existing) => existing?.Revision ?? 0;
@@ -227,14 +316,10 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// </summary>
     private static byte[] EncodeInOldestFormat(Transaction define, TableDefinition definition, bool wasShared)
     {
-        var isLocalWithLeader = definition is { Leaderless: null, Sites.IsEmpty: true };
-        if (isLocalWithLeader && definition.Conflicts == ConflictRule.Merge)
-        {
-            // In such a table, merged columns serve the uploads of devices.
-            return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define);
-        }
-
-        return isLocalWithLeader && !wasShared
+        var isPlain =
+            definition is { Leaderless: null, Sites.IsEmpty: true, Conflicts: not ConflictRule.Merge }
+            && definition.StateVersionOfColumns == 0;
+        return isPlain && !wasShared
             ? EntryCodec.EncodeTransaction(define)
             : EntryCodec.EncodeTransactionWithFormat(FormatOf(definition), define);
     }
@@ -251,11 +336,11 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// one purpose: the caller has read the definition, names its revision in If-Match, and changes nothing else. Any
     /// other caller may be a migration or a starting service that knows nothing of the sharing.
     /// </summary>
-    private bool KeepsSharing(RequestContext request, TableDefinition before)
+    private bool KeepsSharing(RequestContext request, TableDefinition before, TableDefinition requested)
     {
         var omitsSharing = !before.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
         var namesRevision = request.Options is { IfMatch.Any: false };
-        return omitsSharing && !(namesRevision && SharingChange.OnlyLacksSharing(before, specified.Definition));
+        return omitsSharing && !(namesRevision && SharingChange.OnlyLacksSharing(before, requested));
     }
 
     /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
@@ -349,7 +434,7 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
 
-    private Result.TableDefined Defined(RequestContext request, long revision, long version)
+    protected virtual Result Defined(RequestContext request, long revision, long version)
     {
         // Most callers who specify such an n want a placed table, so this warning is logged but left out of the
         // response.

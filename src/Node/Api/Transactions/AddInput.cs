@@ -9,6 +9,8 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
 {
     public override Operation Parsed => parsed;
 
+    public override LeaseChoice Lease => new(Id: 0, parsed.TtlMs);
+
     /// <summary>Parses the operation's members.</summary>
     public static AddInput Read(ObjectReader reader, OperationHead head)
     {
@@ -25,7 +27,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             reader.Fail("column", error);
         }
 
-        return new(head, new Operation.Add(head.Table, key, column, amount));
+        return new(head, new Operation.Add(head.Table, key, column, amount) { TtlMs = reader.Ttl(reader.Text("ttl")) });
     }
 
     /// <summary>
@@ -87,8 +89,8 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
         (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
         {
-            { Type: ColumnType.Number, Nullable: true } => HiddenValues.OtherTypes,
-            { Type: ColumnType.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
+            { Type.Json: JsonValueKind.Number, Nullable: true } => HiddenValues.OtherTypes,
+            { Type.Json: JsonValueKind.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
             _ => HiddenValues.None,
         };
 
@@ -100,14 +102,14 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             return definition.UnknownColumn(column) with { Path = "column" };
         }
 
-        if (definition.Columns[at].Type is ColumnType.Number or ColumnType.Any)
+        if (definition.Columns[at].Type.Accepts(JsonValueKind.Number))
         {
             return null;
         }
 
         return new ValidationError(
             "column",
-            $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it"
+            $"'{column}' is of type {definition.Columns[at].Type}: nothing can be added to it"
         );
     }
 }

@@ -267,7 +267,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             key,
             column,
             comparison,
-            value.ValueKind == JsonValueKind.Undefined ? "null"u8.ToArray() : JsonText.Of(value),
+            value.ValueKind == JsonValueKind.Undefined
+                ? "null"u8.ToArray()
+                : table.Definition.TypeOf(column).TextOf(value),
             table.Definition.EarlierOf(column)
         );
 
@@ -279,12 +281,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             return null;
         }
 
-        var type = definition.Columns[definition.IndexOf(column)].Type;
-        return type.Accepts(value)
-            ? null
-            : new ValidationError(
-                "",
-                $"is {ColumnTypes.Describe(value)}, " + $"but the column '{column}' is of type {type.Name()}"
-            );
+        return definition.TypeOf(column).Check(value) is { } wrong
+            ? new ValidationError("", wrong.Replace("the column", $"the column '{column}'", StringComparison.Ordinal))
+            : null;
     }
 }

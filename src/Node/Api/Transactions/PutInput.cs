@@ -111,23 +111,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
             reader.Fail("lease", "can't be combined with ttl: use either a new lease or an existing one");
         }
 
-        if (ttl is null)
-        {
-            // An existing lease, or with the id 0 none.
-            return new LeaseChoice(Id: id ?? 0, TtlMs: 0);
-        }
-
-        if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } error)
-        {
-            // The error is reported with the member's name in front, so the text must not repeat it.
-            const string Prefix = "ttl ";
-            reader.Fail(
-                "ttl",
-                error.Detail.StartsWith(Prefix, StringComparison.Ordinal) ? error.Detail[Prefix.Length..] : error.Detail
-            );
-        }
-
-        // A new lease.
-        return new LeaseChoice(Id: 0, TtlMs: milliseconds);
+        // An existing lease, a new one, or with both 0 none.
+        return new LeaseChoice(Id: id ?? 0, reader.Ttl(ttl));
     }
 }

@@ -54,24 +54,32 @@ internal static class RowMembers
         return key ?? [];
     }
 
-    /// <summary>Reads a prefix, or the bounds of a range.</summary>
+    /// <summary>Reads a prefix, and the bounds that narrow it.</summary>
     public static KeyRange Range(this ObjectReader reader, string table)
     {
         var prefix = reader.Key("prefix", table, mayBeEmpty: true);
         var start = reader.Key("start", table, mayBeEmpty: true);
         var end = reader.Key("end", table, mayBeEmpty: true);
-        if (prefix is not null && (start is not null || end is not null))
-        {
-            reader.Fail("prefix", "does not go with start or end: state one or the other");
-        }
-
         // An empty end means no bound.
         if (start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0)
         {
             reader.Fail("end", "is before start");
         }
 
-        return prefix is not null ? KeyRange.Prefix(prefix) : new KeyRange(start, end);
+        return KeyRange.Prefix(prefix).Within(new KeyRange(start, end));
+    }
+
+    /// <summary>Converts the text of the member <c>ttl</c> to milliseconds; 0 for none.</summary>
+    public static long Ttl(this ObjectReader reader, string? text)
+    {
+        var milliseconds = 0L;
+        if (text is not null && LeaseChecks.ReadRowTtl(text, out milliseconds) is { } problem)
+        {
+            // The message starts with the member's name, which Fail adds again.
+            reader.Fail("ttl", problem.Detail["ttl ".Length..]);
+        }
+
+        return milliseconds;
     }
 
     /// <summary>Reads a lease's id, as a number or a string; null when the member is missing.</summary>

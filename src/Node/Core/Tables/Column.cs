@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -14,7 +15,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// </param>
 internal sealed record Column(
     string Name,
-    ColumnType Type,
+    ColumnKind Type,
     bool Nullable,
     ColumnDefault? Default,
     byte[]? ValueInOlderRows
@@ -27,6 +28,11 @@ internal sealed record Column(
 
     /// <summary>The name in UTF-8, as stored in a row.</summary>
     public byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(Name);
+
+    /// <summary>
+    /// Whether readers see a stored value. One that a dropped column of this name has left may not fit this column.
+    /// </summary>
+    public bool Shows(ReadOnlySpan<byte> json) => json[0] == 'n' ? Nullable : Type.Holds(json);
 
     /// <summary>
     /// Returns what is wrong with a name, or null. Colons are forbidden because one ends the name in a filter.

@@ -1,4 +1,4 @@
-using System.Globalization;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -13,7 +13,7 @@ internal readonly record struct DefaultsContext(DateTimeOffset Time)
     public int StateVersion { get; init; }
 
     /// <summary>The time as a row stores it: RFC 3339, UTC, in microseconds.</summary>
-    public string Now => Time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
+    public string Now => TimeText.Of(Time.UtcDateTime);
 
     /// <summary>A new UUID (version 7), which sorts by time.</summary>
     public string NewUuid() => Guid.CreateVersion7(Time).ToString();

@@ -1,23 +1,59 @@
 using System.Collections.Immutable;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Validates the change of a table's definition. Existing rows are never rewritten, so a change is accepted only if
-/// each of them can be presented under the new definition.
+/// Validates the change of a table's definition. A change is accepted only if each row can be presented under the new
+/// definition.
 /// </summary>
 internal static class DefinitionChange
 {
+    /// <summary>Gives the columns that omit their format the one that they have, because older clients omit it.</summary>
+    public static ValidationError? KeepFormats(TableDefinition before, ref TableDefinition requested)
+    {
+        foreach (var (at, column) in (requested.IsFree ? [] : requested.Columns).Index())
+        {
+            var type = before.TypeOf(column.Name);
+            if (type.Format is not null && column.Type.Format is null && column.Type.Name == type.Name)
+            {
+                var kept = column with { Type = type };
+                if (DefinitionReader.ConvertDefault(ref kept) is { } error)
+                {
+                    return error.In(JsonPaths.Member("", column.Name));
+                }
+
+                requested = requested with { Columns = requested.Columns.SetItem(at, kept) };
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Validates a change for rows that can't be checked, and computes the definition to store.</summary>
+    public static ValidationError? Decide(
+        TableDefinition before,
+        TableDefinition requested,
+        out TableDefinition after
+    ) => Decide(before, requested, out after, out var checks) ?? checks.FirstOrDefault()?.Error;
+
     /// <summary>Validates a change, and computes the definition to store.</summary>
     /// <param name="before">The current definition.</param>
     /// <param name="requested">The requested definition.</param>
     /// <param name="after">
     /// The definition to store: the requested one, plus the values that older rows show in the columns they lack.
     /// </param>
-    /// <returns>Why the change is not possible; null if it is.</returns>
-    public static ValidationError? Decide(TableDefinition before, TableDefinition requested, out TableDefinition after)
+    /// <param name="checks">The changes that depend on the rows.</param>
+    /// <returns>Why the change is not possible; null if it may be.</returns>
+    public static ValidationError? Decide(
+        TableDefinition before,
+        TableDefinition requested,
+        out TableDefinition after,
+        out List<ColumnCheck> checks
+    )
     {
+        checks = [];
         after = requested;
         if (before.Key != requested.Key)
         {
@@ -49,18 +85,25 @@ internal static class DefinitionChange
         // is shared before and after the change. Devices' uploads use the rules too, but leave plain rows.
         var storesByMergeRules = before.Leaderless is not null || !(before.Sites.IsEmpty || requested.Sites.IsEmpty);
         var columns = ImmutableArray.CreateBuilder<Column>(requested.Columns.Length);
-        for (var at = 0; at < requested.Columns.Length; at++)
+        foreach (var specified in requested.Columns)
         {
-            var column = requested.Columns[at];
-            var index = before.IndexOf(column.Name);
-            var isNew = index < 0;
-            var error = isNew
-                ? Add(column, out column)
-                : Change(before.Columns[index], column, storesByMergeRules, out column);
-            if (error is not null)
+            var path = JsonPaths.Member("", specified.Name);
+            var old = before.IndexOf(specified.Name) is >= 0 and var at ? before.Columns[at] : null;
+            if (old is not null && old.Merge != specified.Merge && storesByMergeRules)
             {
-                // Add and Change leave the error's path empty. It becomes the column's name here.
-                return error.In(JsonPaths.Member("", requested.Columns[at].Name));
+                return new ValidationError(
+                    path,
+                    $"can't be merged as {specified.Merge.Name()}: it is {old.Merge.Name()}, "
+                        + $"and the rows are kept by that"
+                );
+            }
+
+            // Older rows show a new column's default if that is a constant, and keep it when the default changes.
+            var earlier = old is null ? (specified.Default as ColumnDefault.Constant)?.Json : old.ValueInOlderRows;
+            var column = specified with { ValueInOlderRows = earlier is null ? null : specified.Type.Convert(earlier) };
+            if (WhyRowsMayNotFit(old, column) is { } doubt)
+            {
+                checks.Add(new ColumnCheck(old, column, new ValidationError(path, doubt)));
             }
 
             columns.Add(column);
@@ -70,43 +113,15 @@ internal static class DefinitionChange
         return null;
     }
 
-    /// <summary>
-    /// Validates a new column. Existing rows show its default if that is a constant, and otherwise null.
-    /// </summary>
-    private static ValidationError? Add(Column added, out Column result)
-    {
-        result = added with { ValueInOlderRows = (added.Default as ColumnDefault.Constant)?.Json };
-        return result.Nullable || result.ValueInOlderRows is not null
-            ? null
-            : new ValidationError(
-                "",
-                "is new and has no value for the existing rows: it must be nullable, or have a constant default"
-            );
-    }
-
-    /// <summary>Validates the change of an existing column, which keeps the value that older rows show in it.</summary>
-    private static ValidationError? Change(Column before, Column requested, bool storesByMergeRules, out Column result)
-    {
-        result = requested with { ValueInOlderRows = before.ValueInOlderRows };
-        if (before.Type != requested.Type && requested.Type != ColumnType.Any)
+    private static string? WhyRowsMayNotFit(Column? before, Column after) =>
+        before switch
         {
-            return new ValidationError(
-                "",
-                $"can't become {requested.Type.Name()}: it is {before.Type.Name()}, and can only become any"
-            );
-        }
-
-        if (before.Merge != requested.Merge && storesByMergeRules)
-        {
-            return new ValidationError(
-                "",
-                $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, "
-                    + $"and the rows are kept by that"
-            );
-        }
-
-        return before.Nullable && !requested.Nullable
-            ? new ValidationError("", "must stay nullable: there may be rows without a value in it")
-            : null;
-    }
+            null when after is { Nullable: false, ValueInOlderRows: null } =>
+                "is new and has no value for the existing rows: it must be nullable, or have a constant default",
+            null => null,
+            _ when before.Type != after.Type && after.Type != ColumnKind.Any =>
+                $"can't become {after.Type}: it is {before.Type}, and rows may have other values",
+            { Nullable: true } when !after.Nullable => "must stay nullable: there may be rows without a value in it",
+            _ => null,
+        };
 }

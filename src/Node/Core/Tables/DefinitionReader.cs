@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -134,7 +135,20 @@ internal static class DefinitionReader
     {
         var reader = new ObjectReader(json, inTextOrder: true);
         var name = reader.Parse<string?>("name", ReadName, absent: null);
-        var type = reader.Parse<ColumnType?>("type", ReadType, absent: null);
+        var type = reader.Parse<ColumnKind?>("type", ReadType, absent: null);
+        if (reader.Optional("format") is { ValueKind: not JsonValueKind.Null } format && type is not null)
+        {
+            type = ColumnKind.Find(type.Name, format.ToString());
+            if (type is null)
+            {
+                var formats = ColumnKind.All.Where(static kind => kind.Format is not null);
+                reader.Fail(
+                    "format",
+                    $"is {string.Join(", or ", formats.Select(kind => $"{kind} for a {kind.Name}"))}"
+                );
+            }
+        }
+
         var nullable = reader.Flag("nullable");
         var defaultValue = reader.Optional("default") is { } value ? ReadDefault(value) : null;
         var merge = reader.Parse("merge", MergeDefinition.Read, absent: ColumnRule.Newest);
@@ -145,40 +159,33 @@ internal static class DefinitionReader
         }
 
         // ValueInOlderRows is what rows from before the column was added show in it. A caller can't specify that.
-        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, ValueInOlderRows: null)
+        column = new Column(name ?? "", type ?? ColumnKind.Any, nullable, defaultValue, ValueInOlderRows: null)
         {
             Merge = merge,
         };
-        return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
+        return reader.Fault ?? MergeDefinition.Check(column) ?? ConvertDefault(ref column);
     }
 
-    /// <summary>Checks that a column's default has the column's type.</summary>
-    private static ValidationError? CheckDefault(Column column)
+    /// <summary>Checks that a column's default has the column's type, and gives it its stored form.</summary>
+    public static ValidationError? ConvertDefault(ref Column column)
     {
+        var type = column.Type;
         switch (column.Default)
         {
-            case null:
-                return null;
             case ColumnDefault.Constant constant:
                 using (var value = JsonDocument.Parse(constant.Json, StrictJson.Options))
                 {
-                    return column.Type.Accepts(value.RootElement)
-                        ? null
-                        : new ValidationError(
-                            "default",
-                            $"is {ColumnTypes.Describe(value.RootElement)}, "
-                                + $"but the column is of type {column.Type.Name()}"
-                        );
+                    column = column with { Default = new ColumnDefault.Constant(type.TextOf(value.RootElement)) };
+                    return type.Check(value.RootElement) is { } wrong ? new ValidationError("default", wrong) : null;
                 }
 
-            // "now" and "uuid" both generate a string.
+            case null:
+            case ColumnDefault.Now when type == ColumnKind.Time:
+                return null;
             default:
-                return column.Type is ColumnType.String or ColumnType.Any
+                return type == ColumnKind.String || type == ColumnKind.Any
                     ? null
-                    : new ValidationError(
-                        "default",
-                        $"generates a string, but the column is of type " + $"{column.Type.Name()}"
-                    );
+                    : new ValidationError("default", $"generates a string, but the column is of type {type}");
         }
     }
 
@@ -193,15 +200,15 @@ internal static class DefinitionReader
         return Column.CheckName(name) is { } wrong ? new ValidationError("", wrong) : null;
     }
 
-    private static ValidationError? ReadType(JsonElement json, out ColumnType? type)
+    private static ValidationError? ReadType(JsonElement json, out ColumnKind? type)
     {
         var text = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
-        type = ColumnTypes.TryParse(text, out var known) ? known : null;
+        type = ColumnKind.Find(text);
         return type is not null
             ? null
             : new ValidationError(
                 "",
-                $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}"
+                $"is one of {string.Join(", ", ColumnKind.Names)}{NearestName.Hint(text ?? "", ColumnKind.Names)}"
             );
     }
 

@@ -32,21 +32,20 @@ internal static class DefinitionWriter
     public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
         Write(json, definition, Form.ForList);
 
+    /// <summary>The form that a caller reads, without the table's name.</summary>
+    public static byte[] ForCaller(TableDefinition definition) => TextOf(definition, Form.ForCaller);
+
     /// <summary>The form that is sent to other sites.</summary>
-    public static byte[] ForSites(TableDefinition definition) =>
-        JsonText.Write(json =>
-        {
-            json.WriteStartObject();
-            Write(json, definition, Form.ForSites);
-            json.WriteEndObject();
-        });
+    public static byte[] ForSites(TableDefinition definition) => TextOf(definition, Form.ForSites);
 
     /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>
-    public static byte[] Stored(TableDefinition definition) =>
+    public static byte[] Stored(TableDefinition definition) => TextOf(definition, Form.Stored);
+
+    private static byte[] TextOf(TableDefinition definition, Form form) =>
         JsonText.Write(json =>
         {
             json.WriteStartObject();
-            Write(json, definition, Form.Stored);
+            Write(json, definition, form);
             json.WriteEndObject();
         });
 
@@ -84,7 +83,12 @@ internal static class DefinitionWriter
     {
         json.WriteStartObject();
         json.WriteString("name", column.Name);
-        json.WriteString("type", column.Type.Name());
+        json.WriteString("type", column.Type.Name);
+        if (column.Type.Format is { } format)
+        {
+            json.WriteString("format", format.Name);
+        }
+
         json.WriteBoolean("nullable", column.Nullable);
         if (column.Merge != ColumnRule.Newest)
         {

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using System.Text;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -27,6 +28,8 @@ internal sealed class Definitions
 
     private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
+
+    private volatile string? _held;
 
     /// <summary>The bytes of all cached tables, including dropped ones. Guarded by the lock.</summary>
     private long _cachedBytes;
@@ -63,8 +66,17 @@ internal sealed class Definitions
     /// <param name="rows">A view of the rows.</param>
     /// <param name="revision">As of which revision.</param>
     /// <returns>Null when there was none.</returns>
-    public Table? Find(IRowReader rows, string name, long revision) =>
-        _builtIn.TryGetValue(name, out var known) ? known : FindDefined(rows, name, revision);
+    public Table? Find(IRowReader rows, string name, long revision)
+    {
+        var table = _builtIn.TryGetValue(name, out var known) ? known : FindDefined(rows, name, revision);
+        return table is not null && name == _held ? table with { IsHeld = true } : table;
+    }
+
+    /// <summary>Admits one check of a table's rows at a time. Two would keep starting each other over.</summary>
+    public FairQueue<string> RowChecks { get; } = new(capacity: 1);
+
+    /// <summary>Names the table that has <see cref="Table.IsHeld"/> on this node; null for none.</summary>
+    public void Hold(string? name) => _held = name;
 
     /// <summary>Finds a table with its complete definition, including the quota of <c>kv</c>.</summary>
     /// <inheritdoc cref="Find"/>

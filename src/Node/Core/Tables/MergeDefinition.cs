@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -26,17 +27,14 @@ internal static class MergeDefinition
     {
         var type = column.Merge switch
         {
-            ColumnRule.Sum => ColumnType.Number,
-            ColumnRule.Set => ColumnType.Array,
-            ColumnRule.Map => ColumnType.Object,
+            ColumnRule.Sum => ColumnKind.Number,
+            ColumnRule.Set => ColumnKind.Array,
+            ColumnRule.Map => ColumnKind.Object,
             _ => column.Type,
         };
         if (type != column.Type)
         {
-            return new ValidationError(
-                "merge",
-                $"is {column.Merge.Name()}, and such a column is of type " + $"{type.Name()}"
-            );
+            return new ValidationError("merge", $"is {column.Merge.Name()}, and such a column is of type {type}");
         }
 
         if (column.Merge != ColumnRule.Newest && column.Nullable)

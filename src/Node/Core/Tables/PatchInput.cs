@@ -30,7 +30,7 @@ internal static class PatchInput
             }
         }
 
-        patch = JsonText.Of(json);
+        patch = RowInput.TextOf(definition, json);
         return null;
     }
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -17,6 +18,57 @@ internal sealed record RequestedDefinition(
     ImmutableArray<string> Warnings
 )
 {
+    public static RequestedDefinition None { get; } = new(TableDefinition.Free, false, false, Warnings: []);
+
+    /// <summary>Reads one column, as if the caller had read the definition and sent it back with that column.</summary>
+    /// <param name="column">The column, whose name is optional; null to drop it.</param>
+    public static ValidationError? ReadColumn(
+        string table,
+        string name,
+        JsonElement? column,
+        TableDefinition stored,
+        out RequestedDefinition requested
+    )
+    {
+        requested = None;
+        var reader = column is null ? null : new ObjectReader(column.Value);
+        if (reader?.Text("name") is { } specified && specified != name)
+        {
+            reader.Fail("name", $"is not the name in the path, '{name}'");
+        }
+
+        if (reader?.Fault is { } fault)
+        {
+            return fault;
+        }
+
+        var definition = JsonNode.Parse(DefinitionWriter.ForCaller(stored), documentOptions: StrictJson.Options)!;
+        var columns = (definition["columns"] ??= new JsonArray()).AsArray();
+        var at = stored.IndexOf(name) is >= 0 and var found ? found : columns.Count;
+        if (at < columns.Count)
+        {
+            columns.RemoveAt(at);
+        }
+
+        if (column is not null)
+        {
+            columns.Insert(at, JsonObject.Create(column.Value));
+            columns[at]!["name"] = name;
+        }
+
+        // The column is two levels deeper than in the request.
+        var text = JsonText.Write(json => definition.WriteTo(json));
+        using var whole = StrictJson.Check(text) is null ? JsonDocument.Parse(text, StrictJson.Options) : null;
+        var error = whole is null ? StrictJson.Check(text) : Read(table, whole.RootElement, stored, out requested);
+        var path = $"{JsonPaths.Item("columns", at)}.";
+        return error?.Path.StartsWith(path, StringComparison.Ordinal) == true
+            ? error with
+            {
+                Path = error.Path[path.Length..],
+            }
+            : error;
+    }
+
     /// <summary>Reads the body of a request.</summary>
     /// <param name="json">The body, which is strict JSON already.</param>
     /// <param name="stored">The table's current definition; null for a new table.</param>
@@ -29,7 +81,7 @@ internal sealed record RequestedDefinition(
         out RequestedDefinition requested
     )
     {
-        requested = new RequestedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, Warnings: []);
+        requested = None;
         if (DefinitionReader.Read(table, json, out var definition) is { } malformed)
         {
             return malformed;

@@ -1,4 +1,4 @@
-using System.Text;
+using System.Buffers.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine;
 
@@ -7,17 +7,13 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>A set of column filters, all of which a row must pass.</summary>
 internal sealed class RowFilter
 {
-    // Operand is the JSON to compare with. Text is the same as a JSON string, for a column of any type; else empty.
-    private readonly List<(
-        byte[] Column,
-        Comparison Comparison,
-        ReadOnlyMemory<byte> Operand,
-        ReadOnlyMemory<byte> Text
-    )> _filters = [];
-
     private static readonly byte[] _null = "null"u8.ToArray();
 
+    private readonly List<BoundFilter> _filters = [];
+
     private RowFilter() { }
+
+    public IReadOnlyList<BoundFilter> Filters => _filters;
 
     /// <summary>Binds filters to a table's definition.</summary>
     /// <returns>The validation error; null if there is none.</returns>
@@ -26,27 +22,24 @@ internal sealed class RowFilter
         filter = new RowFilter();
         foreach (var where in wheres)
         {
-            if (where.Bind(definition, out var operand, out var text) is { } error)
+            if (where.Bind(definition, out var bound) is { } error)
             {
                 return error;
             }
 
-            filter._filters.Add((Encoding.UTF8.GetBytes(where.Column), where.Comparison, operand, text));
+            filter._filters.Add(bound);
         }
 
         return null;
     }
 
     /// <summary>Whether a row passes. A missing member counts as null.</summary>
-    /// <param name="row">The row's JSON object, as readers see it.</param>
+    /// <param name="row">The row's JSON object, as it is stored or as readers see it.</param>
     public bool Accepts(ReadOnlyMemory<byte> row)
     {
-        foreach (var (column, comparison, operand, text) in _filters)
+        foreach (var filter in _filters)
         {
-            var member = Member(row, column);
-            // In a column of any type, a string is compared with the operand as text, and other values with it as JSON.
-            var comparesAsText = !text.IsEmpty && member.Span[0] == '"';
-            if (!JsonValues.Holds(member, comparison, comparesAsText ? text : operand))
+            if (!filter.Accepts(row))
             {
                 return false;
             }
@@ -56,7 +49,13 @@ internal sealed class RowFilter
     }
 
     /// <summary>The JSON of a row's member; the JSON text <c>null</c> when the row lacks it.</summary>
-    public static ReadOnlyMemory<byte> Member(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
+    public static ReadOnlyMemory<byte> Member(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name) =>
+        OrNull(Find(row, name));
+
+    public static ReadOnlyMemory<byte> OrNull(ReadOnlyMemory<byte> json) => json.IsEmpty ? _null : json;
+
+    /// <summary>The JSON of a member; empty if the value lacks it, or is no object.</summary>
+    public static ReadOnlyMemory<byte> Find(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
     {
         // The depth has the same margin as in the parser that accepted the row. The first read passes the opening
         // brace.
@@ -74,6 +73,100 @@ internal sealed class RowFilter
             }
         }
 
-        return _null;
+        return default;
+    }
+}
+
+/// <summary>A filter whose value has been read by the type of its column.</summary>
+/// <param name="Name">The member of the row, in UTF-8.</param>
+/// <param name="Column">That member's column; null in a table without columns.</param>
+/// <param name="Operand">The JSON to compare with, in its stored form.</param>
+/// <param name="Text">
+/// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a column of
+/// any type, the operand is <c>5</c> and this is <c>"5"</c>, so both kinds of rows match.
+/// </param>
+internal sealed record BoundFilter(
+    byte[] Name,
+    Column? Column,
+    Comparison Comparison,
+    ReadOnlyMemory<byte> Operand,
+    ReadOnlyMemory<byte> Text = default
+)
+{
+    private readonly double? _number = NumberOf(Operand.Span);
+
+    // Only a row that contains this text, or has escapes, can pass.
+    private readonly ReadOnlyMemory<byte> _needle =
+        Comparison == Comparison.Equal && IsPlainText(Operand.Span) && Column?.ValueInOlderRows is null
+            ? Operand
+            : default;
+
+    /// <summary>
+    /// The steps of a name with dots: those within the column, or all of them in a table without columns. There a
+    /// member with the whole name comes first.
+    /// </summary>
+    public byte[][] Path { get; init; } = [];
+
+    /// <inheritdoc cref="RowFilter.Accepts"/>
+    public bool Accepts(ReadOnlyMemory<byte> row)
+    {
+        if (!_needle.IsEmpty && row.Span.IndexOf(_needle.Span) < 0 && !row.Span.Contains((byte)'\\'))
+        {
+            return false;
+        }
+
+        var value = RowFilter.OrNull(ValueIn(row));
+        var operand = !Text.IsEmpty && value.Span[0] == '"' ? Text : Operand;
+        return QuickOrder(value.Span, operand.Span) is { } order
+            ? Comparisons.Holds(order, Comparison)
+            : JsonValues.Holds(value, Comparison, operand);
+    }
+
+    private static bool IsPlainText(ReadOnlySpan<byte> json) => json[0] == '"' && !json.Contains((byte)'\\');
+
+    private static double? NumberOf(ReadOnlySpan<byte> json) =>
+        Utf8Parser.TryParse(json, out double number, out _) ? number : null;
+
+    private ReadOnlyMemory<byte> ValueIn(ReadOnlyMemory<byte> row)
+    {
+        var value = RowFilter.Find(row, Name);
+        if (Column is not null)
+        {
+            value = !value.IsEmpty && Column.Shows(value.Span) ? value : Column.ValueInOlderRows;
+        }
+        else if (value.IsEmpty && Path.Length > 0)
+        {
+            value = row;
+        }
+        else
+        {
+            return value;
+        }
+
+        foreach (var step in Path)
+        {
+            value = value.IsEmpty ? value : RowFilter.Find(value, step);
+        }
+
+        return value;
+    }
+
+    /// <summary>Compares the usual values without parsing a document; null for all others.</summary>
+    private int? QuickOrder(ReadOnlySpan<byte> value, ReadOnlySpan<byte> operand)
+    {
+        if (IsPlainText(value) && IsPlainText(operand))
+        {
+            return value[1..^1].SequenceCompareTo(operand[1..^1]);
+        }
+
+        if (value[0] is (byte)'t' or (byte)'f' && operand[0] is (byte)'t' or (byte)'f')
+        {
+            return value[0] - operand[0];
+        }
+
+        // Rounding keeps the order, but may make different numbers equal.
+        return _number is { } right && NumberOf(value) is { } left && (left != right || value.SequenceEqual(operand))
+            ? left.CompareTo(right)
+            : null;
     }
 }

@@ -62,6 +62,21 @@ internal static class RowInput
         return null;
     }
 
+    /// <summary>Serializes some or all columns of a row, with each value in its stored form.</summary>
+    public static byte[] TextOf(TableDefinition definition, JsonElement row) =>
+        JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            foreach (var member in row.EnumerateObject())
+            {
+                var name = member.Name;
+                json.WritePropertyName(name);
+                definition.TypeOf(name).Write(json, member.Value);
+            }
+
+            json.WriteEndObject();
+        });
+
     /// <summary>Checks that a row or a patch is a JSON object.</summary>
     public static ValidationError? CheckObject(in JsonElement json) =>
         json.ValueKind == JsonValueKind.Object
@@ -78,12 +93,9 @@ internal static class RowInput
                 : new ValidationError(JsonPaths.Member("", column.Name), "is null, but the column is not nullable");
         }
 
-        if (!column.Type.Accepts(value))
+        if (column.Type.Check(value) is { } wrong)
         {
-            return new ValidationError(
-                JsonPaths.Member("", column.Name),
-                $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}"
-            );
+            return new ValidationError(JsonPaths.Member("", column.Name), wrong);
         }
 
         return column.Merge != ColumnRule.Sum || SumParts.IsWithinLimits(JsonMarshal.GetRawUtf8Value(value))
@@ -125,7 +137,7 @@ internal static class RowInput
                 }
                 else
                 {
-                    JsonText.WriteValue(json, specified[at]);
+                    column.Type.Write(json, specified[at]);
                 }
             }
 

@@ -50,10 +50,9 @@ internal sealed class RowShape(TableDefinition definition)
             isSame &= at == next;
             next++;
             reader.Read();
-            var token = reader.TokenType;
             var start = (int)reader.TokenStartIndex;
             reader.Skip();
-            if (at >= 0 && IsVisible(definition.Columns[at], token))
+            if (at >= 0 && definition.Columns[at].Shows(row[start..(int)reader.BytesConsumed]))
             {
                 _values[at] = (start, (int)reader.BytesConsumed - start);
             }
@@ -65,12 +64,6 @@ internal sealed class RowShape(TableDefinition definition)
 
         return isSame && next == _values.Length;
     }
-
-    /// <summary>
-    /// False for a value that a dropped column of the same name left, if it does not fit the new column.
-    /// </summary>
-    private static bool IsVisible(Column column, JsonTokenType token) =>
-        column.Type.Accepts(token) || (token == JsonTokenType.Null && column.Nullable);
 
     /// <summary>
     /// Builds the row from the located values. A column without one gets the default that it had when it was added, or

@@ -129,6 +129,9 @@ internal static class SitesDefinition
     /// that supports the definition.
     /// </summary>
     public static byte EntryFormatOf(TableDefinition definition) =>
+        Math.Max(FormatOfSharing(definition), definition.StateVersionOfColumns);
+
+    private static byte FormatOfSharing(TableDefinition definition) =>
         definition switch
         {
             // Merged columns in a table that is not shared need the format that has the uploads of devices.

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using RaftCluster.StateMachine;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -15,7 +15,6 @@ internal static class StoredDefinition
     public const string Earlier = "earlier";
 
     /// <summary>Reads a stored definition.</summary>
-    /// <exception cref="InvariantException">No version of this code wrote it.</exception>
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
     {
         using var document = JsonDocument.Parse(stored, StrictJson.Options);
@@ -41,8 +40,11 @@ internal static class StoredDefinition
 
     private static Column ReadColumn(JsonElement column)
     {
-        var known = ColumnTypes.TryParse(column.GetProperty("type").GetString(), out var type);
-        Invariant.Holds(known, "a stored column has a type");
+        // Another site may run a later release. Its definition then fails the round trip in RemoteDefinitions.
+        var type = ColumnKind.Nearest(
+            column.GetProperty("type").GetString(),
+            column.TryGetProperty("format", out var format) ? format.GetString() : null
+        );
         return new Column(
             column.GetProperty("name").GetString()!,
             type,

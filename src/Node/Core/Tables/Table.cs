@@ -26,7 +26,14 @@ internal sealed record Table(string Name, TableDefinition Definition, long Revis
     /// <summary>
     /// The requirement that makes a transaction fail if this definition has changed; null for a built-in table.
     /// </summary>
-    public TableRequirement? Requirement => IsBuiltIn ? null : new TableRequirement(Name, Revision);
+    public TableRequirement? Requirement =>
+        IsBuiltIn ? null : new TableRequirement(Name, IsHeld ? long.MaxValue : Revision);
+
+    /// <summary>
+    /// Whether its definition is about to change. No write then meets <see cref="Requirement"/>, so each is prepared
+    /// again until the change is made.
+    /// </summary>
+    public bool IsHeld { get; init; }
 
     /// <summary>Creates a built-in table. Its definition is <c>Free</c>: it has no columns.</summary>
     public static Table BuiltIn(string name) => new(name, TableDefinition.Free, Revision: 0, Created: 0, Version: 0);

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -8,7 +9,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// A filter on one column, as callers write it: <c>column:op:value</c>. The column's type decides how the value is
 /// read: as text for strings, and as JSON otherwise. In a column of any type, or a table without columns, a row's
 /// string is compared with the value as text, and anything else with the value as JSON. <c>null</c> matches null in
-/// every column, and text in double quotes is always a JSON string.
+/// every column, and text in double quotes is always a JSON string. Dots lead into objects.
 /// </summary>
 /// <param name="Comparison">How its value is compared.</param>
 /// <param name="Text">The operand, as the caller wrote it.</param>
@@ -40,67 +41,64 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         return at >= 0;
     }
 
-    /// <summary>Turns the text into the JSON that a table's rows are compared with.</summary>
-    /// <param name="operand">The JSON.</param>
-    /// <param name="text">
-    /// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a
-    /// column of any type, the operand is <c>5</c> and this is <c>"5"</c>, so both kinds of rows match.
-    /// </param>
+    /// <summary>Finds the column, and turns the text into the JSON that its values are compared with.</summary>
     /// <returns>The validation error; null if there is none.</returns>
-    public ValidationError? Bind(
-        TableDefinition definition,
-        out ReadOnlyMemory<byte> operand,
-        out ReadOnlyMemory<byte> text
-    )
+    public ValidationError? Bind(TableDefinition definition, out BoundFilter bound)
     {
-        text = default;
-        operand = "null"u8.ToArray();
-        var type = ColumnType.Any;
-
-        // A free table has no columns: its rows are any JSON objects.
-        if (!definition.IsFree)
+        bound = null!;
+        var steps = Column.Split('.');
+        var column = definition.IndexOf(Column) is >= 0 and var at ? definition.Columns[at] : null;
+        var type = column?.Type ?? ColumnKind.Any;
+        var isNullable = column?.Nullable ?? true;
+        string[] path = definition.IsFree && steps.Length > 1 ? steps : [];
+        if (column is null && !definition.IsFree)
         {
-            var at = definition.IndexOf(Column);
-            if (at < 0)
+            column = definition.IndexOf(steps[0]) is >= 0 and var outer ? definition.Columns[outer] : null;
+            path = steps[1..];
+            if (column?.Type.Accepts(JsonValueKind.Object) != true)
             {
                 return definition.UnknownColumn(Column);
             }
-
-            type = definition.Columns[at].Type;
         }
 
+        if (ReadOperand(type, out var operand) is { } wrong)
+        {
+            return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
+        }
+
+        // A value without quotes also matches as a string: in a column of any type, and null where it can only be text.
+        var matchesText = operand[0] != '"' && (type == ColumnKind.Any || (type == ColumnKind.String && !isNullable));
+        var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
+        bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
+        {
+            Path = [.. path.Select(Encoding.UTF8.GetBytes)],
+        };
+        return null;
+    }
+
+    private static byte[] Quote(string text) => JsonText.Write(writer => writer.WriteStringValue(text));
+
+    /// <returns>What is wrong with the text; null if it fits the type.</returns>
+    private string? ReadOperand(ColumnKind type, out byte[] operand)
+    {
+        operand = Encoding.UTF8.GetBytes(Text);
         if (Text == "null")
         {
-            // The operand stays JSON null. In a column of any type, the string "null" matches too.
-            text = type == ColumnType.Any ? "\"null\""u8.ToArray() : default(ReadOnlyMemory<byte>);
             return null;
         }
 
         // The value is JSON of the column's type, such as 5 or "Ann".
-        var json = Encoding.UTF8.GetBytes(Text);
-        var isJson = StrictJson.Check(json) is null;
-        if (isJson && Fits(type, json))
+        using var json = StrictJson.Check(operand) is null ? JsonDocument.Parse(operand, StrictJson.Options) : null;
+        if (json is not null && type.Accepts(json.RootElement.ValueKind))
         {
-            operand = json;
-
-            // In a column of any type, a value without quotes also matches as a string.
-            text =
-                type == ColumnType.Any && json[0] != '"'
-                    ? JsonText.Write(writer => writer.WriteStringValue(Text))
-                    : default;
-            return null;
+            operand = type.TextOf(json.RootElement);
+            return type.Check(json.RootElement);
         }
 
-        // Anything else, such as Ann without quotes, can only be a string.
-        operand = JsonText.Write(writer => writer.WriteStringValue(Text));
-        return type is ColumnType.String or ColumnType.Any
-            ? null
-            : new ValidationError(Column, $"is compared with '{Text}', which is not JSON of type {type.Name()}");
-    }
-
-    private static bool Fits(ColumnType type, byte[] json)
-    {
-        using var value = JsonDocument.Parse(json, StrictJson.Options);
-        return type.Accepts(value.RootElement);
+        // Anything else, such as Ann without quotes, can only be a string. In a URL, an offset's + arrives as a space.
+        var text = type == ColumnKind.Time && Text is [.., ' ', _, _, ':', _, _] ? $"{Text[..^6]}+{Text[^5..]}" : Text;
+        var wrong = type.Format?.Convert(text, out text);
+        operand = Quote(text);
+        return type.Accepts(JsonValueKind.String) ? wrong : $"is not JSON of type {type}";
     }
 }

@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -285,7 +286,7 @@ internal sealed class RequestOptions : CallerOptions
 
     private static Problem? SetTime(string name, string value, Action<TimeSpan> set)
     {
-        if (!Duration.TryParse(value, out var time))
+        if (!Measures.TryReadTime(value, out var time))
         {
             return Problem.Malformed(name, $"{name} is no time: {Duration.Syntax}");
         }

@@ -48,6 +48,7 @@ internal static class ResultResponses
             Result.TokenCreated created => WriteResponseAsync(call, created),
             Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),
             Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
+            Result.ColumnChanged changed => WriteColumn.WriteResponseAsync(call, changed),
             Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
             Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
             IndexFound found => IndexEndpoint.WriteResponseAsync(call, found),

@@ -12,12 +12,18 @@ internal static class DeleteRange
         // Each check returns null if it passes. The first problem skips the remaining checks.
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[]? prefix = null;
+        var bounds = KeyRange.All;
         var all = false;
         problem ??= call.Query.TakeBound("prefix", out prefix, table);
+        problem ??= RangeParameters.ReadRange(in call.Query, table, out bounds);
         problem ??= call.Query.TakeFlag("all", out all);
-        problem ??= call.Query.RejectUnknown("prefix", "all");
+        problem ??= call.Query.RejectUnknown("prefix", "start", "end", "all");
         problem ??= (prefix, all) switch
         {
+            (null or [], _) when !bounds.Start.IsEmpty || !bounds.End.IsEmpty => Problem.Malformed(
+                "prefix",
+                "prefix is empty: start and end only narrow one here. A transaction removes any range"
+            ),
             (null or [], false) => Problem.Malformed("prefix", "prefix is empty: to remove every row, say all=true"),
             ({ Length: > 0 }, true) => Problem.Malformed(
                 "all",
@@ -35,6 +41,6 @@ internal static class DeleteRange
             return call.RejectAsync(problem);
         }
 
-        return WritePath.RunAsync(call, new RangeWrite(table, KeyRange.Prefix(prefix)), body: default);
+        return WritePath.RunAsync(call, new RangeWrite(table, KeyRange.Prefix(prefix).Within(bounds)), body: default);
     }
 }

@@ -106,7 +106,7 @@ internal static class RangeParameters
             : null;
     }
 
-    /// <summary>Parses the prefix or the bounds of the range.</summary>
+    /// <summary>Parses the prefix, and the bounds that narrow it.</summary>
     public static Problem? ReadRange(in QueryParameters query, string table, out KeyRange range)
     {
         range = KeyRange.All;
@@ -121,15 +121,7 @@ internal static class RangeParameters
             return problem;
         }
 
-        if (prefix is not null)
-        {
-            range = KeyRange.Prefix(prefix);
-            return start is null && end is null
-                ? null
-                : Problem.Malformed("prefix", "prefix does not go with start or end: state one or the other");
-        }
-
-        range = new KeyRange(start, end);
+        range = KeyRange.Prefix(prefix).Within(new KeyRange(start, end));
         return start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0
             ? Problem.Malformed("end", "end is before start")
             : null;

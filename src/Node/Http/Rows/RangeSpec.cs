@@ -9,12 +9,17 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes the requests for a range of rows.</summary>
 internal static class RangeSpec
 {
+    private static readonly Parameter[] _bounds =
+    [
+        InQuery("start", Text, "The first key of the range, inclusive."),
+        InQuery("end", Text, "The end of the range, exclusive. It must not be before start."),
+    ];
+
     /// <summary>The query parameters that select the rows to read.</summary>
     private static readonly Parameter[] _selection =
     [
-        InQuery("prefix", Text, "Only rows with this key prefix. It can't be combined with start or end."),
-        InQuery("start", Text, "The first key of the range, inclusive."),
-        InQuery("end", Text, "The end of the range, exclusive. It must not be before start."),
+        InQuery("prefix", Text, "Only rows with this key prefix. start and end narrow it."),
+        .. _bounds,
         InQuery(
             "limit",
             Int.Between(1, RangeParameters.MaxPageSize),
@@ -121,7 +126,7 @@ internal static class RangeSpec
     public static EndpointSpec Delete() =>
         new("deleteRows", "Removes every row with this key prefix, in one revision.")
         {
-            Parameters = [.. _removal, .. RequestHeaders.OfWrites],
+            Parameters = [.. _removal, .. RequestHeaders.OfWrites, .. _bounds],
             Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
             Problems = [DiskFull],
         };
@@ -142,7 +147,7 @@ internal static class RangeSpec
                         + "and all must hold. The column decides what the value is: "
                         + "text for a string column, and JSON for others. In any column, null means null "
                         + "and text in double quotes is a string. Where any type is allowed, "
-                        + "a value that is not JSON counts as text."
+                        + "a value that is not JSON counts as text. Dots in the name lead into objects."
                 ),
                 .. _selection,
                 CommonSpec.Revision,
@@ -164,7 +169,7 @@ internal static class RangeSpec
     public static EndpointSpec DeleteInTable() =>
         new("deleteTableRows", "Removes every row with this key prefix, in one revision.")
         {
-            Parameters = [CommonSpec.TableName, .. _removal, .. RequestHeaders.OfWrites],
+            Parameters = [CommonSpec.TableName, .. _removal, .. RequestHeaders.OfWrites, .. _bounds],
             Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
             Problems = [TableAbsent, ConflictOpen, NotHome, DiskFull],
         };

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 using static RaftCluster.Node.Api.ProblemCode;
@@ -12,28 +13,55 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes the endpoints for table definitions. The OpenAPI document is generated from it.</summary>
 internal static class TableSpec
 {
+    private static readonly Field[] _columnMembers =
+    [
+        Required("type", Words(ColumnKind.Names)),
+        Optional(
+            "format",
+            Text.Examples([.. ColumnKind.Formats]),
+            "date-time, for a string: it takes RFC 3339 with any offset, and is stored and compared in UTC with "
+                + "six decimals. A column keeps its format if this is omitted."
+        ),
+        Optional("nullable", Bool.Default(false), "Whether a row may have no value in it."),
+        Optional(
+            "default",
+            Any,
+            "The value for a new row that omits the column: now (the leader's time, RFC 3339 in microseconds), "
+                + "uuid (version 7), or any other constant; to use one of those words literally, "
+                + "wrap it in an object whose only member is "
+                + "constant. The value is computed once, before the row is replicated."
+        ),
+        Optional(
+            "merge",
+            Words(ColumnRules.Names),
+            "With conflicts merge: the rule by which concurrent writes to this column are merged; "
+                + "newest when absent."
+        ),
+    ];
+
+    private static readonly string _columnName =
+        $"1 to {Column.MaxNameLength} bytes, without colons and control characters.";
+
     private static readonly Schema _column = Named(
         "Column",
-        ObjectOf(
-            Required("name", Text, $"1 to {Column.MaxNameLength} bytes, without colons and control characters."),
-            Required("type", Words(ColumnTypes.Names)),
-            Optional("nullable", Bool.Default(false), "Whether a row may have no value in it."),
-            Optional(
-                "default",
-                Any,
-                "The value for a new row that omits the column: now (the leader's time, RFC 3339 in microseconds), "
-                    + "uuid (version 7), or any other constant; to use one of those words literally, "
-                    + "wrap it in an object whose only member is "
-                    + "constant. The value is computed once, before the row is replicated."
-            ),
-            Optional(
-                "merge",
-                Words(ColumnRules.Names),
-                "With conflicts merge: the rule by which concurrent writes to this column are merged; "
-                    + "newest when absent."
-            )
-        )
+        ObjectOf([Required("name", Text, _columnName), .. _columnMembers])
     );
+
+    private static readonly Parameter _force = InQuery(
+        "force",
+        Bool,
+        "Overrules the site that defines a shared table, or that is the home of rows. It must be permanently lost: "
+            + "its later writes would conflict."
+    );
+
+    private static readonly Parameter[] _ofColumn =
+    [
+        CommonSpec.TableName,
+        InPath("column", Text, _columnName),
+        .. RequestHeaders.Conditions,
+        .. RequestHeaders.OfWrites,
+        _force,
+    ];
 
     private static readonly Schema _definition = Named(
         "Definition",
@@ -229,22 +257,11 @@ internal static class TableSpec
         new("putTable", "Creates a table, or changes its definition.")
         {
             Description =
-                "Existing rows are not rewritten, but are returned according to the new definition: a new column must "
-                + "be nullable or have a constant default, which they get; a removed column is hidden; "
-                + "a type can only become any, and a nullable column must stay nullable. For kv only maxRows and "
+                "Existing rows are returned according to the new definition: they get a new column's constant default "
+                + "or null, and a removed column is hidden. A column can become required, or get another type than "
+                + "any, only if every row of a table with one leader fits. For kv only maxRows and "
                 + "maxBytes can be defined: anything else is a 400 that names it, and {} removes its quota.",
-            Parameters =
-            [
-                CommonSpec.TableName,
-                .. RequestHeaders.Conditions,
-                .. RequestHeaders.OfWrites,
-                InQuery(
-                    "force",
-                    Bool,
-                    "Moves rows away from their home site, which must be permanently lost: "
-                        + "its later writes would conflict."
-                ),
-            ],
+            Parameters = [CommonSpec.TableName, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _force],
             Body = Body.Json(_definition),
             Responses =
             [
@@ -261,6 +278,29 @@ internal static class TableSpec
             ],
             Problems = [TableConflict, NotSupported, DiskFull],
         };
+
+    public static EndpointSpec PutColumn() =>
+        new("putColumn", "Adds a column to a table, or changes one.")
+        {
+            Description =
+                "The rules are those of a definition, except that a new column never shows the values of a dropped "
+                + "one: they are erased first. Conditions are about the table's definition.",
+            Parameters = _ofColumn,
+            Body = Body.Json(Named("ColumnSettings", ObjectOf([Optional("name", Text), .. _columnMembers]))),
+            Responses = [Changed(201, "The column is new."), Changed(200, "It was changed."), CommonSpec.Accepted],
+            Problems = [TableAbsent, TableConflict, DiskFull],
+        };
+
+    public static EndpointSpec DeleteColumn() =>
+        new("deleteColumn", "Drops a column. The rows keep its values, but no longer show them.")
+        {
+            Parameters = _ofColumn,
+            Responses = [Changed(200, "The column was dropped."), CommonSpec.Accepted],
+            Problems = [TableAbsent, TableConflict, DiskFull],
+        };
+
+    private static Response Changed(int status, string text) =>
+        new(status, $"{text} This is the table's definition.", Body.Json(_table), ETag, WriteCount, Replayed);
 
     public static EndpointSpec Delete() =>
         new("deleteTable", "Removes a table and all of its rows, in one revision.")

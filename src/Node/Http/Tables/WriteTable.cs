@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 internal static class WriteTable
 {
     /// <summary>The maximum length of a definition, in bytes: enough for a thousand columns.</summary>
-    private const int MaxBodyLength = 1 << 20;
+    public const int MaxBodyLength = 1 << 20;
 
     /// <summary>Creates a table, or changes its definition.</summary>
     public static async ValueTask PutAsync(Call call)

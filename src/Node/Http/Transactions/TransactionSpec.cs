@@ -166,7 +166,7 @@ internal static class TransactionSpec
             "deleteRange" => "prefix, or start and end, or all for all rows",
             "range" => "prefix, or start and end; limit, keys, count, order",
             "patch" => "key, value (RFC 7396)",
-            "add" => "key, by (1), column",
+            "add" => "key, by (1), column, ttl for a new row",
             "append" => "key (of kv only), value or value64, contentType for a new row",
             _ => throw new InvalidOperationException(
                 $"{nameof(TransactionSpec)} does not describe the operation {form.Name}"

@@ -143,6 +143,15 @@ internal static class SharingChange
             );
         }
 
+        if (!isForced && FindOlderSite(rows, after, self) is { } older)
+        {
+            return new ValidationError(
+                "columns",
+                $"need state version {after.StateVersionOfColumns} at every site: upgrade {older}, and run "
+                    + "'raftctl upgrade finish' there"
+            );
+        }
+
         // Only the site that writes a home's rows now may give that home away, unless the change is forced.
         if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } homeError)
         {
@@ -154,6 +163,14 @@ internal static class SharingChange
             ? ContinueSharing(before, self, isForced, ref after)
             : StartSharing(rows, currentTable, self, ref after);
     }
+
+    /// <summary>A site that is known to be too old for the columns, at which its link would stop.</summary>
+    private static string? FindOlderSite(IRowReader rows, TableDefinition definition, string self) =>
+        definition.Sites.FirstOrDefault(site =>
+            site != self
+            && SiteRow.Read(rows, site) is { Id: not 0 } other
+            && other.Format < PageFormats.OfNode(definition.StateVersionOfColumns)
+        );
 
     /// <summary>
     /// Whether the cluster could still be downgraded to release 0.2.0, which can't read merge rules in an unshared

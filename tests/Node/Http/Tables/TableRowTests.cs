@@ -150,7 +150,7 @@ public sealed partial class TableRowTests
             { "where=s:eq:x", "a d" },
             { "where=s:eq:%22x%22", "a d" },
             { "where=s:gt:x", "b" },
-            { "where=s:eq:null", "" },
+            { "where=s:eq:null", "c" },
             { "where=s:eq:%22null%22", "c" },
             { "where=f:eq:true", "a d" },
             { "where=f:eq:null", "b" },

@@ -41,16 +41,6 @@ internal sealed class UploadBinding(
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
-    private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _tokenOfKind =
-    [
-        (JsonValueKind.Object, JsonTokenType.StartObject),
-        (JsonValueKind.Array, JsonTokenType.StartArray),
-        (JsonValueKind.String, JsonTokenType.String),
-        (JsonValueKind.Number, JsonTokenType.Number),
-        (JsonValueKind.True, JsonTokenType.True),
-        (JsonValueKind.False, JsonTokenType.False),
-    ];
-
     // The time for generated defaults, and the cluster's state version, both fixed for the whole upload.
     private readonly DefaultsContext _defaults = request.CaptureMoment();
 
@@ -93,10 +83,9 @@ internal sealed class UploadBinding(
 
         // The transaction requires that each table's definition is unchanged, and with the revision 0, that a missing
         // table is still missing. This node may be behind, and must not store a rejection for a table that exists.
-        var required = _lookedUpTables.Select(static table => new TableRequirement(
-            table.Key,
-            table.Value?.Revision ?? 0
-        ));
+        var required = _lookedUpTables.Select(static table =>
+            table.Value?.Requirement ?? new TableRequirement(table.Key, Revision: 0)
+        );
         return new Transaction([.. required], If: [], Then: [upload], Else: []);
     }
 
@@ -160,7 +149,9 @@ internal sealed class UploadBinding(
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
 
     // Empty stands for null: the base of an insert, or the value of a delete.
-    private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
+    // A base is converted too, because it may be the device's own earlier write.
+    private static byte[] TextOf(TableDefinition definition, JsonElement? json) =>
+        json is { } value ? RowInput.TextOf(definition, value) : [];
 
     /// <summary>The device's id and the upload's number, with the token's quota; null without a device id.</summary>
     private UploadSender? SenderWithQuota()
@@ -288,7 +279,15 @@ internal sealed class UploadBinding(
             );
         }
 
-        bound.Add(new UploadRow(_tables.IndexOf(row.Table), row.Key, TextOf(row.Base), TextOf(row.Value), generated));
+        bound.Add(
+            new UploadRow(
+                _tables.IndexOf(row.Table),
+                row.Key,
+                TextOf(definition, row.Base),
+                TextOf(definition, row.Value),
+                generated
+            )
+        );
         return null;
     }
 
@@ -310,7 +309,7 @@ internal sealed class UploadBinding(
     {
         // The state machine does not parse definitions, so the column's type travels as a bit mask of the JSON kinds
         // that it accepts.
-        var kinds = _tokenOfKind.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
+        var kinds = Enum.GetValues<JsonValueKind>().Where(column.Type.Accepts).Sum(static kind => 1 << (int)kind);
 
         // Empty means that the value is required, or generated.
         var byDefault = column.Default switch

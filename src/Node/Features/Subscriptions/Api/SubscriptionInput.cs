@@ -4,6 +4,7 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -206,7 +207,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
 
     private static string? CheckTime(string text, TimeSpan min, TimeSpan max, out TimeSpan time)
     {
-        if (!Duration.TryParse(text, out time))
+        if (!Measures.TryReadTime(text, out time))
         {
             return $"is no time: {Duration.Syntax}";
         }

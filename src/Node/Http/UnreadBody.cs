@@ -1,0 +1,87 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.Features;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary>
+/// Rejects a setting in the body of a request that takes no body, where it would be ignored. Any other body passes,
+/// because some programs always send one.
+/// </summary>
+internal static class UnreadBody
+{
+    /// <summary>A longer body is no list of settings.</summary>
+    private const int MaxLength = 64 << 10;
+
+    public static bool IsIn(Call call, RouteVerb verb)
+    {
+        var hasBody = call.Request.ContentLength is { } length
+            ? length is > 0 and <= MaxLength
+            : call.Http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody == true;
+        return hasBody && !call.IsSocket && !verb.TakesBody;
+    }
+
+    /// <returns>The error; null if the body names no setting.</returns>
+    public static async ValueTask<Problem?> CheckAsync(Call call, Route route, RouteVerb verb)
+    {
+        var (problem, body) = await RequestBody.ReadAsync(call, MaxLength);
+        if (problem is not null)
+        {
+            return problem.Code is ProblemCode.TooLarge or ProblemCode.UnsupportedMediaType ? null : problem;
+        }
+
+        var members = MembersOf(TextFile.Utf8(body.ToArray()).ToArray());
+        call.Request.BodyReader.AdvanceTo(body.Start, body.End);
+        if (members.Length == 0)
+        {
+            return null;
+        }
+
+        // What any verb of the route takes counts, so that a delete does not ignore the filter of a list. A ttl is
+        // given in other places, but callers expect it wherever something may expire.
+        var settings = route.Verbs.SelectMany(ParametersOf).Append("ttl").ToHashSet(StringComparer.OrdinalIgnoreCase);
+        _ = QueryParameters.Read(call.Target.Query, out var query);
+        var applied = query.Remaining();
+        var ignored = Array.Find(members, member => settings.Contains(member.Name) && !applied.Contains(member));
+        if (ignored.Name is not { } name)
+        {
+            return null;
+        }
+
+        var advice = ParametersOf(verb).FirstOrDefault(known => known.Equals(name, StringComparison.OrdinalIgnoreCase))
+            is { } parameter
+            ? $"give it in the URL, as ?{parameter}=…"
+            : "it has no such setting";
+        return Problem.Malformed(name, $"{name} is in the body, which this request does not read: {advice}");
+    }
+
+    private static IEnumerable<string> ParametersOf(RouteVerb verb) =>
+        verb.Describe()
+            .Parameters.Where(static parameter => !parameter.IsInPath)
+            .Select(static parameter => RequestOptionNames.ParameterOf(parameter.Name));
+
+    /// <summary>The members of a JSON object or of a form that have a value.</summary>
+    private static (string Name, string Value)[] MembersOf(byte[] body)
+    {
+        if (StrictJson.Check(body) is not null)
+        {
+            _ = QueryParameters.Read(Encoding.UTF8.GetString(body), out var form);
+            return Array.FindAll(form.Remaining(), static pair => pair.Value.Length > 0);
+        }
+
+        using var json = JsonDocument.Parse(body, StrictJson.Options);
+        return json.RootElement.ValueKind != JsonValueKind.Object
+            ? []
+            :
+            [
+                .. json
+                    .RootElement.EnumerateObject()
+                    .Where(static member => member.Value.ValueKind != JsonValueKind.Null)
+                    .Select(static member => (member.Name, member.Value.GetRawText().Trim('"'))),
+            ];
+    }
+}

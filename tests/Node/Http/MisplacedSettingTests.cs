@@ -1,0 +1,83 @@
+using RaftCluster.Tests.Node.Replication.Sites;
+
+namespace RaftCluster.Tests.Node.Http;
+
+/// <summary>A setting is applied or rejected with its real cause, wherever a request puts it.</summary>
+public sealed class MisplacedSettingTests
+{
+    [Theory]
+    [InlineData("PUT", "/v1/locks/l", """{"ttl":"1h","owner":"me"}""", "ttl")]
+    [InlineData("PUT", "/v1/locks/l?ttl=10s", "ttl=1h", "ttl")]
+    [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", "Ttl")]
+    [InlineData("DELETE", "/v1/tables/t/rows?prefix=a", """{"where":["n:eq:1"]}""", "where")]
+    [InlineData("GET", "/v1/kv", """{"consistency":"local"}""", "consistency")]
+    public async Task Setting_in_a_body_that_is_not_read_is_rejected(
+        string verb,
+        string target,
+        string body,
+        string field
+    )
+    {
+        await using var node = await TestNode.LeaderAsync();
+
+        var answer = await node.SendAsync(verb, target, body);
+
+        Assert.Equal((400, field, 0L), (answer.Status, answer.Field, node.Store.Applied.Revision));
+    }
+
+    [Theory]
+    [InlineData("{}")]
+    [InlineData("null")]
+    [InlineData("any text")]
+    [InlineData("""{"comment":"nightly","ttl":null,"owner":"me"}""")]
+    public async Task Body_without_another_setting_passes(string body)
+    {
+        await using var node = await TestNode.LeaderAsync();
+
+        Assert.Equal(200, (await node.SendAsync("PUT", "/v1/locks/l?owner=me", body)).Status);
+    }
+
+    [Fact]
+    public async Task Ttl_beyond_a_year_is_told_the_range()
+    {
+        await using var node = await TestNode.LeaderAsync();
+
+        var answer = await node.SendAsync("PUT", "/v1/kv/a?ttl=400d", "v");
+
+        Assert.Equal("ttl is 100ms to 365d", answer.Json.GetProperty("detail").GetString());
+    }
+
+    [Theory]
+    [InlineData("""{"op":"add","key":"a","ttl":"1h"}""", "/v1/kv/a", "2")]
+    [InlineData("""{"op":"add","table":"t","key":"a","column":"n","ttl":"1h"}""", "/v1/tables/t/rows/a", """{"n":2}""")]
+    public async Task Add_gives_its_ttl_only_to_a_row_that_it_creates(string add, string row, string sum)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/tables/t", "{}");
+
+        await node.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{add}}]}""");
+        var lease = (await node.GetAsync(row))["Raft-Lease"];
+        await node.WriteAsync("POST", "/v1/batch", $$"""{"items":[{{add}}]}""");
+
+        var after = await node.GetAsync(row);
+        Assert.NotNull(lease);
+        Assert.Equal((sum, lease), (after.Text, after["Raft-Lease"]));
+        await node.WriteAsync("DELETE", $"/v1/leases/{lease}");
+        Assert.Equal(404, (await node.GetAsync(row)).Status);
+    }
+
+    [Fact]
+    public async Task Issuer_returns_whole_limits_as_integers()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        const string Limits = """ "limits":{"requests":2000.0} """;
+        var issuer = $$"""
+            {"issuer":"i","audience":"a","keys":{"keys":[{{ApiTour.PublicKey}}]},{{Limits}},
+             "subjectLimits":{"ada":{"requests":2000.0} },"rules":[{"role":"read",{{Limits}} }]}
+            """;
+
+        await node.WriteAsync("PUT", "/v1/issuers/i", issuer);
+
+        Assert.Equal(4, (await node.GetAsync("/v1/issuers/i")).Text.Split("""{"requests":2000}""").Length);
+    }
+}
