@@ -12,6 +12,9 @@ namespace RaftCluster.Chaos.Leaderless;
 internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyList<string> rows)
     : CopyClient(context.World, new Random(1), table)
 {
+    /// <summary>How many clients share the rows. Between regions, one alone would read for many minutes.</summary>
+    private const int Readers = 16;
+
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
     /// <summary>Goes through all tables without a leader that were used.</summary>
@@ -53,6 +56,18 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
             return;
         }
 
+        await Task.WhenAll(
+            rows.Chunk((rows.Count / Readers) + 1)
+                .Select(async share =>
+                {
+                    using var reader = new CopyAudit(context, WorkloadName, share);
+                    await reader.ReadAsync();
+                })
+        );
+    }
+
+    private async Task ReadAsync()
+    {
         foreach (var row in rows)
         {
             if (!await Until.IsAsync(_bound, async () => (await GetAsync(row, FromAll)).Done.Outcome == Outcome.Ok))
