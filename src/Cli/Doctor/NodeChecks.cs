@@ -259,7 +259,7 @@ internal static class NodeChecks
                 $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
                 + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
             // A round trip should take only a small part of the election timeout. Warn above a third, and advise a
-            // tenth.
+            // quarter, as the node's log does: a longer timeout delays each failover.
             yield return trip.P99Ms > report.ElectionTimeoutMs / 3
                 ? new Finding(
                     Severity.Warning,
@@ -267,7 +267,7 @@ internal static class NodeChecks
                     node.Name,
                     message,
                     $"Live leaders will be considered failed: "
-                        + $"make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster."
+                        + $"make --election-timeout at least {Ms(4 * trip.P99Ms)}, or the network faster."
                 )
                 : new Finding(Severity.Good, "elections", node.Name, message);
         }

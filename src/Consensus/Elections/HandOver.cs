@@ -173,6 +173,10 @@ internal sealed class HandOver(
                 return new LeadershipResult.Rejected($"{id} {rejection}");
             }
         }
+        catch (PeerUnavailableException lost) when (!lost.IsSent)
+        {
+            return new LeadershipResult.Rejected($"{id} can't be reached");
+        }
         catch (PeerUnavailableException)
         {
             // The successor may have received the order although its response was lost. The outcome of the election
@@ -203,7 +207,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Rejected($"{successor.Id} stood for election, and no node was elected in time");
+            return new LeadershipResult.Rejected($"{successor.Id} did not take over in time");
         }
     }
 

@@ -16,8 +16,11 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     // Reports a round trip to the metrics; null if there are none.
     private readonly Action<TimeSpan>? _reportToMetrics = options.Measures.RoundTripsOf?.Invoke(member);
 
-    // How many round trips in a row took more than half of the election timeout.
+    // How many round trips in a row took more than half of the election timeout, the quickest of them, and when the
+    // last one ended.
     private int _slowInARow;
+    private TimeSpan _quickest;
+    private long _slowEndedAt;
     private long? _warnedAt;
 
     /// <summary>The recent round trips.</summary>
@@ -30,7 +33,17 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     /// </param>
     public void Add(TimeSpan took, bool isUsual)
     {
-        _slowInARow = took > options.ElectionTimeout / 2 ? _slowInARow + 1 : 0;
+        if (took <= options.ElectionTimeout / 2)
+        {
+            _slowInARow = 0;
+        }
+        else if (_slowInARow == 0 || time.GetElapsedTime(_slowEndedAt) >= took)
+        {
+            // One pause delays all calls in flight, so those that overlap count once.
+            _quickest = _slowInARow == 0 || took < _quickest ? took : _quickest;
+            (_slowInARow, _slowEndedAt) = (_slowInARow + 1, time.GetTimestamp());
+        }
+
         var staysSlow = _slowInARow >= SlowInARow;
         if (isUsual || staysSlow)
         {
@@ -41,7 +54,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         if (staysSlow && (_warnedAt is not { } warnedAt || time.GetElapsedTime(warnedAt) >= _betweenWarnings))
         {
             _warnedAt = time.GetTimestamp();
-            var trip = (long)took.TotalMilliseconds;
+            var trip = (long)_quickest.TotalMilliseconds;
             var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
             Log.TooSlow(logger, member, trip, timeout, trip * AdvisedRoundTrips);
         }

@@ -20,6 +20,9 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
     private Task _lastEnded = Task.CompletedTask;
     private volatile bool _isClosed;
 
+    // Whether a silence has closed the socket.
+    private volatile bool _hasTimedOut;
+
     // The bytes from _start to _end are received and not yet read. Only the call whose turn it is uses them.
     private byte[] _buffer = new byte[1024];
     private int _start;
@@ -77,7 +80,8 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
             await earlier.WaitAsync(token);
             if (_isClosed)
             {
-                throw new IOException("the connection was closed");
+                // Any of the calls may be the first to report, and a broken connection would get a second try.
+                throw _hasTimedOut ? new OperationCanceledException() : new IOException("the connection was closed");
             }
 
             // Read while the request is still being sent, because the other node reports its progress meanwhile.
@@ -86,8 +90,13 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
             await sending.WaitAsync(expiry.Token);
             return kind == expected ? read(body) : throw new UnexpectedFrameException(kind, body.ToArray());
         }
-        catch
+        catch (Exception failure)
         {
+            if (failure is OperationCanceledException && !token.IsCancellationRequested)
+            {
+                _hasTimedOut = true;
+            }
+
             Dispose();
             await sending;
             throw;
