@@ -25,11 +25,20 @@ public static class ReplicationMutants
     /// <summary>A leader hands over to a voter whose disk is low.</summary>
     public const string HandOverToLowDisk = "hand-over-to-low-disk";
 
+    /// <summary>A leader hands over to a voter that can't reach another one.</summary>
+    public const string HandOverToCutOff = "hand-over-to-cut-off";
+
     /// <summary>A leader whose disk is low keeps the lead.</summary>
     public const string LeadWithLowDisk = "lead-with-low-disk";
 
     /// <summary>Those in the choice of a successor.</summary>
-    public static readonly IReadOnlyList<string> OfPriorities = [HandOverToEqual, HandOverToLowDisk, LeadWithLowDisk];
+    public static readonly IReadOnlyList<string> OfPriorities =
+    [
+        HandOverToEqual,
+        HandOverToLowDisk,
+        HandOverToCutOff,
+        LeadWithLowDisk,
+    ];
 
     /// <summary>Those in the appends.</summary>
     public static readonly IReadOnlyList<string> OfAppends =

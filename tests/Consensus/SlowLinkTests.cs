@@ -2,12 +2,15 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Platform.Security;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -42,6 +45,41 @@ public sealed class SlowLinkTests
         Assert.Equal(term, Assert.IsType<Proposal.Done>(write).Term);
         Assert.Equal(term, cluster.Votes("n2").Term);
         Assert.InRange(sentBytes, 1 << 20, 3 << 19);
+    }
+
+    [Fact, Long]
+    public async Task Retries_of_an_overdue_write_add_no_bytes_and_small_writes_pass()
+    {
+        await using var cluster = TestCluster.Make(2);
+        var (sentBytes, isSlow) = (0, true);
+        await using var relay = new Relay(
+            cluster.Members[1],
+            (_, isRequest, bytes) =>
+            {
+                // Until the link gets fast, the entry below would take 16 s.
+                Interlocked.Add(ref sentBytes, isRequest ? bytes : 0);
+                var seconds = Volatile.Read(ref isSlow) ? 16.0 * bytes / (1 << 20) : 0;
+                return Task.Delay(TimeSpan.FromSeconds(seconds), TestClock.Current, Cancellation);
+            }
+        );
+        var leader = await StartAsync(cluster, relay, one => one);
+        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(0, 8), Durability.Quorum, Cancellation));
+        var key = new IdempotencyOptions("once", default, 600_000, 100);
+        var keyed = EntryCodec.EncodeFramed(key, [], RandomPut(1, 1 << 20));
+        using var wait = new CancellationTokenSource(TestCluster.ElectionTimeout * 1.25, TestClock.Current);
+        Assert.IsType<Proposal.Unknown>(await leader.ProposeAsync(keyed, Durability.Quorum, wait.Token));
+
+        var retry = leader.ProposeAsync(keyed, Durability.Quorum, Cancellation);
+        var small = leader.ProposeAsync(RandomPut(2, 8), Durability.Quorum, Cancellation);
+        var withoutKey = await leader.ProposeAsync(RandomPut(1, 1 << 20), Durability.Quorum, Cancellation);
+        Volatile.Write(ref isSlow, false);
+
+        Assert.IsType<Proposal.Overloaded>(withoutKey);
+        var replayed = Assert.IsType<Outcome.Replayed>(Assert.IsType<Proposal.Done>(await retry).Outcome);
+        Assert.IsType<Outcome.Written>(replayed.First);
+        Assert.IsType<Proposal.Done>(await small);
+        Assert.InRange(sentBytes, 1 << 20, 3 << 19);
+        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(3, 1 << 20), Durability.Quorum, Cancellation));
     }
 
     [Fact, Long]
@@ -85,6 +123,53 @@ public sealed class SlowLinkTests
         await cluster["n3"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
         Assert.True(hasFlowed.Task.IsCompleted);
         Assert.Equal(0, measures.SnapshotsInterrupted.Count);
+    }
+
+    [Fact]
+    public async Task Silence_times_out_all_calls_in_flight()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+        var time = new FakeTimeProvider();
+        var host = new PeerHost((IPEndPoint)silent.LocalEndpoint, Dns.GetHostAddressesAsync, time);
+        using var pipeline = new CallPipeline(await PeerSocket.ConnectAsync(host, Cancellation), time);
+        var silence = TimeSpan.FromSeconds(1);
+        Task<int> CallAsync() =>
+            pipeline
+                .CallAsync(Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, _ => 0, silence, Cancellation)
+                .AsTask();
+        var (first, second) = (CallAsync(), CallAsync());
+
+        time.Advance(silence * 2);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => second);
+    }
+
+    [Fact]
+    public void Advice_ignores_one_pause_and_follows_the_quickest_slow_call()
+    {
+        var (time, log, self) = (new FakeTimeProvider(), new LogLines(), TestCluster.NewMember("n1"));
+        var options = new ConsensusOptions
+        {
+            Self = self,
+            Members = [self],
+            ClusterId = 1,
+        };
+        var watch = new RoundTripWatch("n2", options, time, log);
+        for (var call = 0; call < 10; call++)
+        {
+            watch.Add(TimeSpan.FromSeconds(2), isUsual: true);
+        }
+
+        Assert.Empty(log.Lines);
+        foreach (var took in (int[])[400, 300, 900, 1900])
+        {
+            time.Advance(TimeSpan.FromSeconds(2));
+            watch.Add(TimeSpan.FromMilliseconds(took), isUsual: true);
+        }
+
+        Assert.EndsWith("--election-timeout 1200ms", Assert.Single(log.Lines), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -77,6 +77,9 @@ internal sealed partial class Elector(
     /// <summary>Why this node does not campaign, even on request; null when it may.</summary>
     public string? ReasonNotToCampaign => Locked(() => rules.ReasonNotToCampaign(View));
 
+    /// <inheritdoc cref="ElectionRules.WantsToLead"/>
+    public bool WantsToLead => Locked(() => rules.WantsToLead(View));
+
     /// <summary>The last responses of the other voters, as text for operators.</summary>
     public string LastResponses => Locked(() => _lastResponses);
 

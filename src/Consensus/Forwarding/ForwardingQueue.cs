@@ -1,4 +1,6 @@
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Forwarding;
 
@@ -8,7 +10,8 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// </summary>
 /// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
-internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
+/// <param name="patience">How long a frame is in flight before its <see cref="AbandonedWrites"/> are overdue.</param>
+internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, TimeSpan patience, TimeProvider time)
 {
     /// <summary>
     /// The maximum bytes of transactions in a frame. A larger batch is not forwarded through this queue.
@@ -17,6 +20,7 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
 
     private readonly Lock _gate = new();
     private readonly Queue<PendingBatch> _waiting = new();
+    private readonly AbandonedWrites _abandoned = new(patience, time);
     private long _waitingBytes;
     private long _bytesInFlight;
     private Pacer? _pacer;
@@ -32,7 +36,44 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
     /// A result for each transaction. Null if the batch can't be forwarded like this: nothing was then proposed, and
     /// the caller may forward the request itself.
     /// </returns>
-    public async ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation)
+    public ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation) =>
+        KeyOfRetry(batch) is { } key ? ProposeRetryAsync(key, batch, cancellation) : QueueAsync(batch, cancellation);
+
+    private IdempotencyOptions? KeyOfRetry(ProposalBatch batch)
+    {
+        if (batch.Transactions is not [var transaction] || !AbandonedWrites.IsLarge(transaction.Length))
+        {
+            return null;
+        }
+
+        lock (_gate)
+        {
+            return _abandoned.KeyOfRetry(transaction.Span);
+        }
+    }
+
+    /// <summary>Sends a probe, which reaches the leader after the first attempt, and so gets its outcome.</summary>
+    private async ValueTask<Proposal[]?> ProposeRetryAsync(
+        IdempotencyOptions key,
+        ProposalBatch batch,
+        CancellationToken cancellation
+    )
+    {
+        var responses = await QueueAsync(batch with { Transactions = [KeyProbe.Encode(key)] }, cancellation);
+        if (responses is not [Proposal.Done done])
+        {
+            return responses;
+        }
+
+        lock (_gate)
+        {
+            _abandoned.Forget(key);
+        }
+
+        return KeyProbe.IsMiss(done.Outcome) ? await QueueAsync(batch, cancellation) : responses;
+    }
+
+    private async ValueTask<Proposal[]?> QueueAsync(ProposalBatch batch, CancellationToken cancellation)
     {
         var pending = new PendingBatch(batch);
         if (pending.Bytes > MaxFrameBytes)
@@ -46,7 +87,10 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
             {
                 pending.CompleteAll(new Proposal.NotLeader());
             }
-            else if (_waitingBytes + pending.Bytes > maxWaitingBytes)
+            else if (
+                _waitingBytes + pending.Bytes > maxWaitingBytes
+                || (AbandonedWrites.IsLarge(pending.Bytes) && _abandoned.AreOverdue)
+            )
             {
                 pending.CompleteAll(new Proposal.Overloaded());
             }
@@ -62,7 +106,24 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
             static state => ((PendingBatch)state!).Cancel(),
             pending
         );
-        return await pending.Task;
+        var responses = await pending.Task;
+        if (cancellation.IsCancellationRequested)
+        {
+            Abandon(pending);
+        }
+
+        return responses;
+    }
+
+    private void Abandon(PendingBatch pending)
+    {
+        lock (_gate)
+        {
+            foreach (var transaction in pending.InFlightSince == 0 ? [] : pending.Batch.Transactions)
+            {
+                _abandoned.Add(pending, pending.InFlightSince, transaction.Span);
+            }
+        }
     }
 
     /// <summary>
@@ -109,13 +170,14 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
             }
 
             var taken = new List<PendingBatch>(_waiting.Count);
-            var bytes = 0L;
+            var (bytes, now) = (0L, time.GetTimestamp());
             while (_waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Bytes <= MaxFrameBytes))
             {
                 _waiting.Dequeue();
                 _waitingBytes -= next.Bytes;
                 if (next.TryMarkSent())
                 {
+                    next.InFlightSince = now;
                     taken.Add(next);
                     bytes += next.Bytes;
                 }
@@ -158,7 +220,12 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
             lock (_gate)
             {
                 _pacer!.End();
-                _bytesInFlight -= batches.Sum(static pending => pending.Bytes);
+                foreach (var pending in batches)
+                {
+                    _bytesInFlight -= pending.Bytes;
+                    pending.InFlightSince = 0;
+                    _abandoned.OnEnded(pending);
+                }
             }
         }
 

@@ -20,6 +20,9 @@ internal sealed class PendingBatch(ProposalBatch batch)
     /// <summary>The bytes of its transactions.</summary>
     public long Bytes { get; } = batch.Transactions.Sum(transaction => (long)transaction.Length);
 
+    /// <summary>The timestamp of its frame while that is in flight; otherwise 0. The queue's lock guards it.</summary>
+    public long InFlightSince { get; set; }
+
     /// <summary>Marks the batch as sent. Returns false if its caller has cancelled.</summary>
     public bool TryMarkSent() => Interlocked.CompareExchange(ref _state, Sent, Waiting) == Waiting;
 

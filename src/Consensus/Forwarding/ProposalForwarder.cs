@@ -7,7 +7,12 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// Forwards a follower's transactions to the leader over the peer connection, instead of forwarding the clients'
 /// requests that they came from. All transactions that arrive while one frame is in flight share the next frame.
 /// </summary>
-internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement replacement, ConsensusOptions options)
+internal sealed class ProposalForwarder(
+    PeerTable peers,
+    LeaderReplacement replacement,
+    ConsensusOptions options,
+    TimeProvider time
+)
 {
     private readonly Lock _gate = new();
     private ForwardingQueue? _queue;
@@ -64,5 +69,8 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
     }
 
     private ForwardingQueue NewQueue(IPeerLink link, Member leader) =>
-        new(link, options.MaximumPendingBytes) { WhenReplaced = () => replacement.WhenReplaced(leader) };
+        new(link, options.MaximumPendingBytes, options.ElectionTimeout, time)
+        {
+            WhenReplaced = () => replacement.WhenReplaced(leader),
+        };
 }

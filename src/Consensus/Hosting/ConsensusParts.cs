@@ -86,7 +86,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         // A commit wakes the apply loop. A caller that waits for it moves it off its low-priority thread.
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
-        Forwarder = new ProposalForwarder(core.Peers, core.KnownLeader.Watch.Replacement, options);
+        Forwarder = new ProposalForwarder(core.Peers, core.KnownLeader.Watch.Replacement, options, time);
         AdmitByDiskSpace(options, storage, core);
 
         // Snapshots.

@@ -36,6 +36,7 @@ internal sealed partial class RaftCore
                 {
                     Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
                     CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
+                    VotersReached = _reach.Count,
                 };
             }
 

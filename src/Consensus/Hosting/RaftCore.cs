@@ -23,6 +23,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
+    private readonly VoterReach _reach;
 
     private readonly RemovalNotices _notices;
 
@@ -174,6 +175,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             logger
         );
         _linkWarmer = new PeerLinkWarmer(peers, options);
+        _reach = new VoterReach(peers, () => Elector.WantsToLead, options);
         Reachability = new LeaderReachability(options, knownLeader, peers, Contact, LeadershipChanges, time, logger);
         RollbackDetector = new RollbackDetector(
             log,
@@ -348,6 +350,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         await Raft.StartAsync(token);
         listen();
         _linkWarmer.Start();
+        _reach.Start();
         Elector.Start();
         Rebuild.Start();
         _membershipManager.Start();
@@ -391,6 +394,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         await Reachability.DisposeAsync();
         await Elector.DisposeAsync();
         await _linkWarmer.DisposeAsync();
+        await _reach.DisposeAsync();
     }
 
     /// <summary>Sets the callbacks from earlier components to later ones. None is called before the start.</summary>

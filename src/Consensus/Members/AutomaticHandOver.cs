@@ -34,7 +34,8 @@ internal sealed partial class AutomaticHandOver(
         }
 
         VoterView[] others = [.. view.Current.Voters.Where(voter => voter.Id != self.Id).Select(ViewOf)];
-        var leader = new VoterView(self.Id, self.Priority, IsHealthy: true, log.LastIndex, options.IsLow);
+        var reach = others.Count(voter => health.Responds(view, voter.Id));
+        var leader = new VoterView(self.Id, self.Priority, IsHealthy: true, log.LastIndex, options.IsLow, reach);
         if (_rules.ChooseSuccessor(persistent.LeaderTerm, leader, others, now()) is { } successor)
         {
             Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : "it has a higher priority");
@@ -47,7 +48,8 @@ internal sealed partial class AutomaticHandOver(
                 voter.Priority,
                 health.IsHealthy(view, voter.Id),
                 view.HealthOf(voter.Id).Match,
-                IsDiskLow: peers.Find(voter.Id)?.DiskSpace?.IsLow == true
+                IsDiskLow: peers.Find(voter.Id)?.DiskSpace?.IsLow == true,
+                Reach: peers.Find(voter.Id)?.VotersReached ?? 0
             );
     }
 

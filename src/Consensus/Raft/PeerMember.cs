@@ -101,6 +101,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     /// <summary>Whether its connections to this leader fail, as it reported last.</summary>
     public bool CannotConnectToLeader { get; private set; }
 
+    /// <inheritdoc cref="AppendReply.VotersReached"/>
+    public int VotersReached { get; private set; }
+
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
     public PeerDiskSpace? DiskSpace => Volatile.Read(ref _diskSpace);
 
@@ -130,6 +133,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         var reply = await CallAsync(send, request, isTimed: request.Entries.Count == 0, token);
         Recovery = reply.Recovery;
         CannotConnectToLeader = reply.CannotConnectToLeader;
+        VotersReached = reply.VotersReached;
         if (reply.Term > request.Term)
         {
             Candidate?.OnLaterTerm(reply.Term);

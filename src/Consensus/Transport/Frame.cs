@@ -140,15 +140,17 @@ internal static partial class Frame
             reply.Clock,
             (long)reply.Recovery,
             reply.CannotConnectToLeader ? 1 : 0,
+            reply.VotersReached,
         ];
-        // The last two fields are left out as far as they have their default values, which the reader then assumes.
+        // The last three fields are left out as far as they have their default values, which the reader then assumes.
         return Numbers(
             FrameKind.AppendReply,
             reply switch
             {
-                { CannotConnectToLeader: true } => numbers,
-                { Recovery: not RecoveryStage.Done } => numbers[..^1],
-                _ => numbers[..^2],
+                { VotersReached: > 0 } => numbers,
+                { CannotConnectToLeader: true } => numbers[..^1],
+                { Recovery: not RecoveryStage.Done } => numbers[..^2],
+                _ => numbers[..^3],
             }
         );
     }
@@ -173,6 +175,7 @@ internal static partial class Frame
             Clock = reader.Remaining > 0 ? reader.I64() : 0,
             Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.I64() : RecoveryStage.Done,
             CannotConnectToLeader = reader.Remaining > 0 && reader.I64() != 0,
+            VotersReached = (byte)(reader.Remaining > 0 ? reader.I64() : 0),
         };
     }
 

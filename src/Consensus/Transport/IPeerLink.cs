@@ -210,6 +210,9 @@ internal readonly record struct AppendReply(
 
     /// <summary>Whether its own connections to this leader fail.</summary>
     public bool CannotConnectToLeader { get; init; }
+
+    /// <summary>How many other voters respond to it; 0 unless it wants to lead for its priority.</summary>
+    public byte VotersReached { get; init; }
 }
 
 /// <summary>The progress of a node that started with an empty folder, or lost its log.</summary>

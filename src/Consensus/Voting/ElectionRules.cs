@@ -137,6 +137,10 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <summary>Whether the last known leader's process has certainly ended.</summary>
     public bool IsLeaderGone(in NodeView view) => _leaderGone is { } gone && gone.LastContactAt == view.LastContactAt;
 
+    /// <summary>Whether this node's priority is above the leader's, and it would take over.</summary>
+    public bool WantsToLead(in NodeView view) =>
+        !view.Leads && !IsStopping && OutranksLeader(view) && ReasonNotToCampaign(view) is null;
+
     /// <summary>Handles a leader's order to take over, which clears this node to campaign without a pre-vote.</summary>
     /// <returns>The reason to decline; null when it campaigns.</returns>
     public string? AcceptTakeOver(long term, in NodeView view, TimeSpan now)
@@ -146,9 +150,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             return rejection;
         }
 
-        var outranksLeader =
-            view.LastLeader is { } leader && view.PriorityOf?.Invoke(self) > view.PriorityOf?.Invoke(leader);
-        if (IsStopping && outranksLeader)
+        if (IsStopping && OutranksLeader(view))
         {
             return "is stopping";
         }
@@ -245,6 +247,9 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         var since = IsLeaderGone(view) ? _leaderGone!.Value.At : SilentSince(view) + timeout;
         return since + (_slot * Rank(view));
     }
+
+    private bool OutranksLeader(in NodeView view) =>
+        view.LastLeader is { } leader && view.PriorityOf?.Invoke(self) > view.PriorityOf?.Invoke(leader);
 
     private int Rank(in NodeView view) => RankOf(self, view);
 

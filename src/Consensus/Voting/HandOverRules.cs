@@ -6,12 +6,20 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="IsHealthy">Whether it responds, lacks few entries, and would vote.</param>
 /// <param name="Match">The last index on its disk.</param>
 /// <param name="IsDiskLow">Whether its disk is low, so that it would reject writes as the leader.</param>
-internal readonly record struct VoterView(string Id, int Priority, bool IsHealthy, long Match, bool IsDiskLow);
+/// <param name="Reach">How many other voters respond to it; 0 if it does not want to lead.</param>
+internal readonly record struct VoterView(
+    string Id,
+    int Priority,
+    bool IsHealthy,
+    long Match,
+    bool IsDiskLow,
+    int Reach
+);
 
 /// <summary>
-/// Decides when a leader hands over by itself: to a voter of higher priority, or to any voter if its own disk is low.
-/// The successor must have been healthy for a while. Each attempt and each relapse doubles that voter's wait, so one
-/// that flaps or declines interrupts the writes less and less often.
+/// Decides when a leader hands over by itself: to a voter of higher priority that reaches as many voters as it does, or
+/// to any voter if its own disk is low. The successor must have been healthy for a while. Each attempt and each relapse
+/// doubles that voter's wait, so one that flaps or declines interrupts the writes less and less often.
 /// </summary>
 /// <param name="firstWait">How long a voter that has not flapped must be healthy.</param>
 /// <remarks>Like <see cref="ElectionRules"/>, these rules have no clock, tasks or sockets. Not thread-safe.</remarks>
@@ -56,7 +64,9 @@ internal sealed class HandOverRules(TimeSpan firstWait)
         {
             var isWanted = isBlocked || voter.Priority > leader.Priority;
             var isFit = IsFit(voter);
+            var reachesEnough = isBlocked || voter.Reach >= Math.Max(leader.Reach, 1);
 #if CHAOS
+            reachesEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToCutOff);
             isWanted |=
                 voter.Priority == leader.Priority
                 && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToEqual);
@@ -78,7 +88,7 @@ internal sealed class HandOverRules(TimeSpan firstWait)
             var hasWaited = now - since.At >= wait * (1 << StrikesOf(voter.Id, now)) && voter.Match >= since.LastIndex;
             var isBest =
                 best is not { } other || (voter.Priority, voter.Match).CompareTo((other.Priority, other.Match)) > 0;
-            if (isWanted && hasWaited && isBest)
+            if (isWanted && reachesEnough && hasWaited && isBest)
             {
                 best = voter;
             }

@@ -58,6 +58,9 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     /// <summary>When that ended; 0 unless tracing is on.</summary>
     public long ApplyEndedAt { get; set; }
 
+    /// <summary>Whether its entry is still in flight.</summary>
+    public bool HoldsSlot => Volatile.Read(ref _slotHeld) == 1;
+
     /// <summary>Releases the batch's in-flight slot. Returns true for the first call only.</summary>
     public bool ReleaseSlot() => Interlocked.Exchange(ref _slotHeld, 0) == 1;
 

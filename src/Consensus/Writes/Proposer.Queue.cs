@@ -65,6 +65,8 @@ internal sealed partial class Proposer
             _inFlight >= MaxEntriesOnLongLink
             || _bytesInFlight >= AppendWindow.MaxBytes
             || !Pacing.IsLong(replicator.RoundTrip)
+            // Many small writes can fill a link too. While they are queued, their callers can still withdraw them.
+            || _abandoned.AreOverdue
         )
         {
             return false;
@@ -133,6 +135,7 @@ internal sealed partial class Proposer
             }
 
 #endif
+            batch.ProposedAt = time.GetTimestamp();
             foreach (var proposal in batch.Proposals)
             {
                 proposal.Batch = batch;
@@ -164,6 +167,11 @@ internal sealed partial class Proposer
             {
                 RemoveFromQueue(pending);
                 return;
+            }
+
+            if (pending.Batch.HoldsSlot && !pending.Task.IsCompleted)
+            {
+                _abandoned.Add(pending.Batch, pending.Batch.ProposedAt, pending.Transaction.Span);
             }
         }
 

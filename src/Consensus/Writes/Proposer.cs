@@ -42,6 +42,7 @@ internal sealed partial class Proposer(
     // The proposed batches whose callers still wait, by the request id in their entry.
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
     private readonly Queue<PendingProposal> _waiting = new();
+    private readonly AbandonedWrites _abandoned = new(options.ElectionTimeout, time);
     private long _waitingBytes;
 
     // How many in-flight slots are taken, and the bytes and the worst-case cost of their batches.
@@ -90,9 +91,10 @@ internal sealed partial class Proposer(
         CancellationToken cancellation,
         bool deferred = false
     ) =>
-        NodeTrace.IsOn
-            ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
-            : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
+        KeyOfRetry(transaction.Span, durability) is { } key
+            ? ProposeRetryAsync(key, transaction, durability, deferred, cancellation)
+        : NodeTrace.IsOn ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
+        : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
     /// <param name="durability">When the response may be given.</param>
@@ -146,7 +148,10 @@ internal sealed partial class Proposer(
                 return CountOutcome(new Proposal.NotLeader());
             }
 
-            if (_waitingBytes + transaction.Length > options.MaximumPendingBytes)
+            if (
+                _waitingBytes + transaction.Length > options.MaximumPendingBytes
+                || (AbandonedWrites.IsLarge(transaction.Length) && _abandoned.AreOverdue)
+            )
             {
                 return CountOutcome(new Proposal.Overloaded());
             }
@@ -308,6 +313,12 @@ internal sealed partial class Proposer(
         }
 
         _appliedTerm = term;
+        lock (_gate)
+        {
+            // Their entries may be lost, and a batch's item that follows its failed probe would lose its place.
+            _abandoned.ForgetKeys();
+        }
+
 #if CHAOS
         if (Mutant.Is(Mutant.StaleContext))
         {
@@ -348,7 +359,6 @@ internal sealed partial class Proposer(
         );
         batch.Term = term;
         _batches[batch.Id] = batch;
-        var started = batch.ProposedAt = time.GetTimestamp();
         try
         {
             var replication = replicator.ReplicateAsync(entry);
@@ -363,7 +373,7 @@ internal sealed partial class Proposer(
             }
 
             await replication;
-            options.Measures.CommitTook?.Invoke(time.GetElapsedTime(started));
+            options.Measures.CommitTook?.Invoke(time.GetElapsedTime(batch.ProposedAt));
         }
         catch (Exception lost)
             when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
@@ -432,6 +442,7 @@ internal sealed partial class Proposer(
                 _inFlight--;
                 _bytesInFlight -= batch.Bytes;
                 _costInFlight -= batch.WorstCost;
+                _abandoned.OnEnded(batch);
                 SignalIfDrained();
             }
 

@@ -17,14 +17,6 @@ internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection)
 /// </summary>
 internal static class Proposals
 {
-    /// <summary>
-    /// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it does
-    /// nothing and stores no outcome. If the key is known, it returns the stored outcome instead.
-    /// </summary>
-    private static readonly byte[] _keyProbe = EntryCodec.EncodeTransaction(
-        new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], If: [], Then: [], Else: [])
-    );
-
     /// <summary>Proposes a change.</summary>
     /// <param name="change">The change to propose.</param>
     /// <param name="key">The idempotency key; null for none.</param>
@@ -163,11 +155,7 @@ internal static class Proposals
         // With a key, one committed probe both brings the rows up to date and finds a stored outcome.
         if (key is not null)
         {
-            var probe = await node.Consensus.ProposeAsync(
-                EncodeFramed(key, [], _keyProbe),
-                Durability.Quorum,
-                deadline.Token
-            );
+            var probe = await node.Consensus.ProposeAsync(KeyProbe.Encode(key), Durability.Quorum, deadline.Token);
 
             // The probe fails on its requirement if no outcome is stored. Any other result is final.
             return IsTableChanged(probe) ? null : new Decision(probe, Rejection: null);

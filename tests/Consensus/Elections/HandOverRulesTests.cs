@@ -8,7 +8,7 @@ public sealed class HandOverRulesTests
     private readonly HandOverRules _rules = new(firstWait: TimeSpan.FromSeconds(5));
     private int _now;
 
-    // Each voter is its priority, and then: ? is unhealthy, - has a low disk, < lacks an entry.
+    // Each voter is its priority, and then: ? is unhealthy, - has a low disk, < lacks an entry, / misses a voter.
     [Theory]
     [InlineData("100 100 100", null, 0)]
     [InlineData("0 0 0", null, 0)]
@@ -17,6 +17,9 @@ public sealed class HandOverRulesTests
     [InlineData("100 200 300?", "n2", 5)]
     [InlineData("100 200- 100", null, 0)]
     [InlineData("100 200< 100", null, 0)]
+    [InlineData("100 200 300/", "n2", 5)]
+    [InlineData("100/ 200/ 100?", "n2", 5)]
+    [InlineData("100- 100/ 100/", "n2", 1)]
     [InlineData("0 0 1", "n3", 1)]
     [InlineData("200- 0 100", "n3", 1)]
     [InlineData("200- 0 0", "n2", 1)]
@@ -63,10 +66,14 @@ public sealed class HandOverRulesTests
                     (word, at) =>
                         new VoterView(
                             $"n{at + 1}",
-                            int.Parse(word.TrimEnd('?', '-', '<'), System.Globalization.CultureInfo.InvariantCulture),
+                            int.Parse(
+                                word.TrimEnd('?', '-', '<', '/'),
+                                System.Globalization.CultureInfo.InvariantCulture
+                            ),
                             IsHealthy: !word.EndsWith('?'),
                             Match: word.EndsWith('<') ? 9 : 10,
-                            IsDiskLow: word.EndsWith('-')
+                            IsDiskLow: word.EndsWith('-'),
+                            Reach: voters.Count(char.IsWhiteSpace) - (word.EndsWith('/') ? 1 : 0)
                         )
                 ),
         ];

@@ -1,3 +1,4 @@
+using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
@@ -22,6 +23,27 @@ public sealed class PriorityTests
 
         await cluster.StartAsync("n3");
         await LeadsAsync(cluster, "n3");
+    }
+
+    [Fact]
+    public async Task Voter_that_cannot_reach_another_one_is_passed_over()
+    {
+        // The tests never listen on this address.
+        var closed = new IPEndPoint(IPAddress.Parse("127.0.0.9"), FreePorts.Find(1)[0]);
+        await using var cluster = await TestCluster.StartAsync(3, Quick);
+        await cluster.ChangeAsync(new MemberChange.Alter("n1") { Priority = 200 }, Cancellation);
+        await LeadsAsync(cluster, "n1");
+        await cluster.StopAsync("n3");
+        await cluster.ChangeAsync(new MemberChange.Alter("n3") { Priority = 400 }, Cancellation);
+        await cluster.StartAsync(
+            "n3",
+            with: options => options with { Route = member => member.Id == "n2" ? closed : member.Peer }
+        );
+        await cluster["n3"].WaitForAppliedAsync(cluster["n1"].Status.LastIndex, Cancellation);
+
+        await cluster.ChangeAsync(new MemberChange.Alter("n2") { Priority = 300 }, Cancellation);
+
+        await LeadsAsync(cluster, "n2");
     }
 
     [Fact]

@@ -85,6 +85,20 @@ internal sealed class ModelCluster : ISimulatedCluster
         var term = all.Max(node => cluster[node].Term);
         await cluster.PassAsync(20);
         cluster.History.Require(all.Max(node => cluster[node].Term) == term, "the leadership does not come to rest");
+
+        // A voter gets the highest priority while it can't reach another follower, which must keep its leader.
+        var followers = all.Where(node => !cluster[node].Leads).OrderBy(node => node == cluster.LowDisk).ToArray();
+        var (preferred, third) = (followers[0], followers[1]);
+        schedule.Do(
+            $"prefers {History.NameOf(preferred)}, and cuts its way to",
+            [third],
+            node => cluster.Network.Cut(preferred, node)
+        );
+        cluster.Priorities[preferred] = highest + 1;
+        await cluster.PassAsync(10);
+        cluster.History.Require(!cluster[preferred].Leads, "a priority has left a voter without a leader");
+        await schedule.HealAsync(all);
+        await schedule.RequireAsync(() => cluster[preferred].Leads, () => "the preferred voter does not lead");
         return cluster.History;
     }
 

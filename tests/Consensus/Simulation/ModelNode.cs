@@ -315,7 +315,17 @@ internal sealed class ModelNode : ISimulatedNode
     {
         var last = _acknowledged.GetValueOrDefault(voter);
         var isHealthy = last.Term == _term && Now - last.At <= ModelCluster.Timeout * 2;
-        return new(_cluster.Names[voter], _cluster.Priorities[voter], isHealthy, last.Match, voter == _cluster.LowDisk);
+        var reach = Enumerable
+            .Range(0, _cluster.Names.Length)
+            .Count(other => other != voter && _cluster[other].IsUp && _cluster.Network.Connects(voter, other));
+        return new(
+            _cluster.Names[voter],
+            _cluster.Priorities[voter],
+            isHealthy,
+            last.Match,
+            voter == _cluster.LowDisk,
+            reach
+        );
     }
 
     private long ReachedByMajority(Func<AppendWindow, long> valueOf) =>
