@@ -57,9 +57,19 @@ internal sealed class RowFilter
     /// <summary>The JSON of a member; empty if the value lacks it, or is no object.</summary>
     public static ReadOnlyMemory<byte> Find(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
     {
-        // The depth has the same margin as in the parser that accepted the row. The first read passes the opening
-        // brace.
-        var reader = new Utf8JsonReader(row.Span, new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 });
+        // The depth has the same margin as in the parser that accepted the row.
+        var options = new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 };
+        if (SearchValue(row.Span, name) is > 0 and var at)
+        {
+            var value = new Utf8JsonReader(row.Span[at..], options);
+            value.Read();
+            var first = (int)value.TokenStartIndex;
+            value.Skip();
+            return row[at..][first..(int)value.BytesConsumed];
+        }
+
+        // The first read passes the opening brace.
+        var reader = new Utf8JsonReader(row.Span, options);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
@@ -74,6 +84,26 @@ internal sealed class RowFilter
         }
 
         return default;
+    }
+
+    /// <summary>
+    /// Finds a member's value without parsing those before it; 0 if that can't be done. Before any escape or inner
+    /// object, a word in quotes and a colon can only be a name of the row itself.
+    /// </summary>
+    private static int SearchValue(ReadOnlySpan<byte> row, ReadOnlySpan<byte> name)
+    {
+        var isWord = !name.IsEmpty && char.IsAsciiLetter((char)name[0]) && name.IndexOfAny("\"\\"u8) < 0;
+        for (var from = 1; isWord && row[0] == '{' && row[from..].IndexOf(name) is >= 0 and var found; )
+        {
+            var start = from + found;
+            from = start + name.Length;
+            if (row[start - 1] == '"' && row[from..].StartsWith("\":"u8))
+            {
+                return row[1..start].IndexOfAny("{\\"u8) < 0 ? from + 2 : 0;
+            }
+        }
+
+        return 0;
     }
 }
 

@@ -11,6 +11,14 @@ public sealed class SelectionTests
 {
     private const string Typed = """{"columns":[{"name":"s","type":"string"},{"name":"o","type":"object"}]}""";
 
+    /// <summary>Members in which a search for the name v may stop too early.</summary>
+    private static readonly string[] _otherMembers =
+    [
+        """ "u":{"v":"a"}""",
+        """ "u":"v","vv":["v",":"],"uv":3""",
+        """ "u\"v":1""",
+    ];
+
     [Theory]
     [InlineData("b/2", "", "b/2 b/3")]
     [InlineData("", "b/2", "b/1")]
@@ -67,11 +75,12 @@ public sealed class SelectionTests
             from value in values
             from operand in values
             from comparison in Enum.GetValues<Comparison>()
-            select (value, operand, comparison);
+            from before in _otherMembers
+            select (value, operand, comparison, before);
 
-        foreach (var (value, operand, comparison) in cases)
+        foreach (var (value, operand, comparison, before) in cases)
         {
-            byte[] row = [.. """{"u":{"v":"a"},"v":"""u8, .. value, (byte)'}'];
+            byte[] row = [.. Encoding.UTF8.GetBytes($"{{{before},\"v\":"), .. value, (byte)'}'];
             Assert.True(
                 JsonValues.Holds(value, comparison, operand)
                     == new BoundFilter("v"u8.ToArray(), Column: null, comparison, operand).Accepts(row),
