@@ -12,6 +12,9 @@ public static class RemovalMemory
     /// <summary>The bytes for a row on a lease, which may end with it.</summary>
     public static long OfLeasedRow(long keyLength) => 1200 + (7 * WeightOf(keyLength));
 
+    /// <summary>The bytes for a row's entries in indexes, given their number and size.</summary>
+    public static long OfEntries(TableSize entries) => entries.Rows * OfRow(entries.Bytes / Math.Max(1, entries.Rows));
+
     /// <summary>A very long key fills a block by itself, so flushes hold it again for their indexes.</summary>
     private static long WeightOf(long keyLength) =>
         keyLength + (2 * Math.Max(0, keyLength - FieldLimits.MaximumKeyLength));

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.StateMachine;
 
@@ -69,10 +70,11 @@ public static class KeyMemoryEstimate
         }
 
         using var rows = store.Read();
+        var memory = new LeasedRowMemory(rows);
         var sum = 0L;
         foreach (var row in end.Ids.SelectMany(rows.RowsOfLease))
         {
-            sum += RemovalMemory.OfLeasedRow(row.Key.Length);
+            sum += memory.Of(row);
             if (sum > maxBytes)
             {
                 return true;

@@ -23,7 +23,7 @@ public abstract partial record Operation
         bool IsLast
     ) : Operation(Table)
     {
-        /// <summary>The rows of one step, for which all other writes wait.</summary>
+        /// <summary>The most rows of one step, for which all other writes wait.</summary>
         public const int MaxKeys = 500;
 
         /// <summary>A step ends with the row that brings it to this many bytes.</summary>

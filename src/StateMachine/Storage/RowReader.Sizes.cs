@@ -90,8 +90,7 @@ internal sealed partial class RowReader
     {
         // An upper bound for removing the whole table: as if every row were on a lease, and all its bytes were keys.
         var tableSize = SizeOf(table);
-        var entries = isClearing ? default : TableIndex.EntriesPerRow(this, table);
-        var ofEntries = entries.Rows * RemovalMemory.OfRow(entries.Bytes / Math.Max(1, entries.Rows));
+        var ofEntries = isClearing ? 0 : RemovalMemory.OfEntries(TableIndex.EntriesPerRow(this, table));
         var maxForTable =
             (tableSize.Rows * (RemovalMemory.OfLeasedRow(keyLength: 0) + ofEntries))
             + RemovalMemory.OfLeasedRow(tableSize.Bytes);

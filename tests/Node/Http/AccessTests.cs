@@ -563,6 +563,7 @@ public sealed partial class AccessTests : IDisposable
             .Replace("{key}", "a", StringComparison.Ordinal)
             .Replace("{table}", "kv", StringComparison.Ordinal)
             .Replace("{column}", "c", StringComparison.Ordinal)
+            .Replace("{index}", "i", StringComparison.Ordinal)
             .Replace("{id}", "7", StringComparison.Ordinal)
             .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
             .Replace("{name}", "l", StringComparison.Ordinal)

@@ -68,6 +68,9 @@ public sealed class DescribedAnswerTests
         _faults.AddRange(
             StrictSchema.Check(ApiDocument.Find("#/components/schemas/RowVersion"), removed, "version", _met)
         );
+        await node.SendAsync("PUT", "/v1/tables/long", "{}");
+        await node.SendAsync("PUT", "/v1/tables/long/rows/r", $$"""{"a":"{{new string('a', 300_000)}}"}""");
+        await CheckAsync(node, new("200", "GET", "/v1/tables/long/rows?where=a:ne:1"));
         await CheckOpenRequestsAsync();
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();

@@ -14,6 +14,9 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
 {
+    /// <summary>A write may wait for a step on the leader, and again on a follower, so steps are short.</summary>
+    public const int KeysPerStep = 125;
+
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -67,8 +70,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private static bool IsFull(int keys, long bytes) =>
-        keys >= Operation.StepIndex.MaxKeys || bytes >= Operation.StepIndex.MaxBytes;
+    private static bool IsFull(int keys, long bytes) => keys >= KeysPerStep || bytes >= Operation.StepIndex.MaxBytes;
 
     private async Task RunAsync(CancellationToken cancellation)
     {

@@ -36,7 +36,7 @@ internal sealed class IndexScan
                 _isInKeyOrder = _isOneEntry = false;
                 foreach (var bound in ofColumn.Where(static operand => operand.IsBound))
                 {
-                    Entries = Intersect(Entries, RangeOf(bound));
+                    Entries = Entries.Within(RangeOf(bound));
                     exact += bound.Ordered == bound.Value.Length ? 1 : 0;
                 }
 
@@ -144,14 +144,6 @@ internal sealed class IndexScan
                 return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
             }),
         ];
-
-    private static KeyRange Intersect(KeyRange one, KeyRange other) =>
-        new(
-            one.Start.Span.SequenceCompareTo(other.Start.Span) > 0 ? one.Start : other.Start,
-            other.End.IsEmpty || (!one.End.IsEmpty && one.End.Span.SequenceCompareTo(other.End.Span) < 0)
-                ? one.End
-                : other.End
-        );
 
     private IEnumerable<Row> EntriesAt(IRowReader view, KeyRange positions, long revision, bool descending)
     {

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Storage;
 
@@ -113,12 +114,13 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         using var view = store.Read();
         var rows = ImmutableArray.CreateBuilder<RowName>();
         var memory = 0L;
+        var ofRows = new LeasedRowMemory(view);
         var cost = maxCost < long.MaxValue ? new EntryCost(view, maxCost) : null;
 
         // Locks stay on the lease until it ends.
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {
-            memory += RemovalMemory.OfLeasedRow(row.Key.Length);
+            memory += ofRows.Of(row);
             cost?.Remove(row);
             var isTooLarge = memory > maxMemory || cost?.Bytes > maxCost;
             if (isTooLarge && rows.Count > 0)

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 using static RaftCluster.Tests.Node.Http.IndexedTable;
@@ -141,7 +142,7 @@ public sealed class IndexTests
 
         await first.StepAsync(Cancellation);
 
-        Assert.Equal(Operation.StepIndex.MaxKeys, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
+        Assert.Equal(IndexBuilder.KeysPerStep, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
         var early = await node.GetAsync("/v1/tables/t/rows?index=u");
         Assert.Equal((503, "index-not-ready"), (early.Status, early.Code));
         Assert.True(early.Json.GetProperty("retryable").GetBoolean());
@@ -151,13 +152,13 @@ public sealed class IndexTests
         node.Consensus.BeforeProposal = async () =>
         {
             node.Consensus.BeforeProposal = null;
-            await node.RowAsync("r0600", """{"u":"changed"}""");
-            await node.RowAsync("r0600a", """{"u":"600"}""");
-            await node.SendAsync("DELETE", "/v1/tables/t/rows/r0601");
+            await node.RowAsync("r0200", """{"u":"changed"}""");
+            await node.RowAsync("r0200a", """{"u":"200"}""");
+            await node.SendAsync("DELETE", "/v1/tables/t/rows/r0201");
         };
         await node.FinishAsync();
 
-        Assert.Equal("r0600a", await node.KeysAsync("index=u&where=u:eq:600"));
+        Assert.Equal("r0200a", await node.KeysAsync("index=u&where=u:eq:200"));
         await node.AssertVerifiedAsync("u");
     }
 
@@ -289,6 +290,108 @@ public sealed class IndexTests
         }
 
         Assert.Equal("table-conflict", (await node.IndexAsync("more", unique: false, "s")).Code);
+    }
+
+    [Fact]
+    public async Task Entries_count_in_the_memory_space_and_work_of_a_range_delete()
+    {
+        await using var node = await StartAsync();
+        await node.FillAsync("r", 100, at => $$"""{"n":{{at}}}""");
+        var delete = Transaction.Of(new Operation.DeleteRange("t", default, default));
+        long[] Estimate()
+        {
+            using var rows = node.Store.Read();
+            var (cost, work) = (new EntryCost(rows, long.MaxValue), new TransactionWork(rows));
+            cost.Add(EntryReader.ReadStandalone(EntryCodec.EncodeTransaction(delete)));
+            Assert.NotEmpty(work.Add(delete).ToList());
+            return [rows.MemoryToRemove("t", KeyRange.All, isClearing: false, max: 1 << 20), cost.Bytes, work.Total];
+        }
+
+        var without = Estimate();
+        await node.IndexAsync("n", unique: false, "n");
+
+        Assert.All(without.Zip(Estimate()), pair => Assert.InRange(pair.Second, pair.First * 3 / 2, long.MaxValue));
+        Assert.Equal((1, 0), (node.Store.IndexCountOf("t"), node.Store.IndexCountOf("kv")));
+    }
+
+    [Fact]
+    public async Task Entries_count_in_the_memory_that_the_end_of_a_lease_takes()
+    {
+        await using var node = await StartAsync();
+        var lease = (await node.RowAsync("a?ttl=1h", "{}")).Json.GetProperty("lease").GetInt64();
+        var leases = new LargeLeases(node.Consensus, node.Store, budget: RemovalMemory.OfLeasedRow(1) * 2);
+        await node.RowAsync($"b?lease={lease}", "{}");
+        await leases.TrimAsync(lease, term: 0, Cancellation);
+        Assert.Equal("a b", await node.KeysAsync(""));
+        await node.IndexAsync("n", unique: false, "n");
+
+        await leases.TrimAsync(lease, term: 0, Cancellation);
+
+        Assert.Equal("b", await node.KeysAsync("index=n"));
+    }
+
+    [Fact]
+    public async Task Verify_counts_the_entries_that_are_missing_or_extra()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("n", unique: false, "n");
+        await node.FillAsync("r", 3, at => $$"""{"n":{{at}}}""");
+        using var rows = node.Store.Read();
+        var entries = TableIndex.Of(rows, "t", rows.Position.Revision)[0].Entries;
+        var first = rows.Range(entries, KeyRange.All, rows.Position.Revision).First();
+
+        node.Consensus.Do(
+            new Command.Delete(entries, first.Key, Precondition.None),
+            new Command.Put(entries, "x"u8.ToArray(), first.Value, null, Precondition.None),
+            new Command.Put(entries, "y"u8.ToArray(), first.Value, null, Precondition.None)
+        );
+
+        var verified = await node.SendAsync("POST", "/v1/tables/t/indexes/n/verify");
+        Assert.EndsWith("\"rows\":3,\"missing\":1,\"extra\":2}", verified.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Time_column_is_indexed_by_the_time_that_readers_see()
+    {
+        await using var node = await StartAsync(""",{"name":"at","type":"string","nullable":true}""");
+        await node.RowAsync("old", """{"at":"yesterday"}""");
+        await node.DefineAsync();
+        await node.DefineAsync(""",{"name":"at","type":"string","format":"date-time","nullable":true}""");
+        await node.RowAsync("a", """{"at":"2030-01-01T06:00:00-05:00"}""");
+        await node.RowAsync("b", """{"at":"2030-01-01T10:30:00+01:00"}""");
+
+        await node.IndexAsync("at", unique: false, "at");
+
+        Assert.Equal("old b a", await node.KeysAsync("index=at"));
+        Assert.Equal("a", await node.KeysAsync("index=at&where=at:gt:2030-01-01T10:00:00Z"));
+        await node.AssertVerifiedAsync("at");
+    }
+
+    [Fact]
+    public async Task Null_finds_that_text_in_a_column_that_can_not_be_null()
+    {
+        await using var node = await StartAsync(""",{"name":"x","type":"string"}""");
+        await node.IndexAsync("x", unique: false, "x");
+
+        await node.RowAsync("a", """{"x":"null"}""");
+
+        Assert.Equal("a", await node.KeysAsync("where=x:eq:null"));
+    }
+
+    [Fact]
+    public async Task Long_values_with_one_beginning_stay_apart_in_filters_and_pages()
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("i", unique: true, "s", "u");
+        var (text, key) = (new string('x', 300), new string('k', 1000));
+        await node.FillAsync(key, 6, at => $$"""{"s":"{{text}}{{at}}"}""");
+        var query = $"/v1/tables/t/rows?index=i&where=s:gt:{text}1&where=s:le:{text}4";
+
+        var first = await node.GetAsync($"{query}&limit=2");
+        var second = await node.GetAsync($"{query}&after={first.Json.GetProperty("next")}");
+
+        Assert.Equal([$"{key}0002", $"{key}0003", $"{key}0004"], first.Keys().Concat(second.Keys()).Order());
+        Assert.EndsWith(":3}", (await node.GetAsync($"{query}&count=true")).Text, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,0 +1,20 @@
+namespace RaftCluster.StateMachine.Indexes;
+
+/// <summary>Estimates the memory that removing the rows of a lease takes, with their entries in indexes.</summary>
+/// <param name="rows">The rows as they are now.</param>
+public sealed class LeasedRowMemory(IRowReader rows)
+{
+    // A lease lists its rows table by table, so only the last table is remembered.
+    private (string? Table, long OfEntries) _last;
+
+    /// <summary>The bytes for one row.</summary>
+    public long Of(RowName row)
+    {
+        if (row.Table != _last.Table)
+        {
+            _last = (row.Table, RemovalMemory.OfEntries(TableIndex.EntriesPerRow(rows, row.Table)));
+        }
+
+        return RemovalMemory.OfLeasedRow(row.Key.Length) + _last.OfEntries;
+    }
+}

@@ -1,0 +1,34 @@
+namespace RaftCluster.Tests.Node.Http;
+
+/// <content>Indexes, by tokens that are for some rows alone.</content>
+public sealed partial class AccessTests
+{
+    [Fact]
+    public async Task Limited_token_learns_nothing_of_other_rows_from_an_index()
+    {
+        await using var node = await TestNode.LeaderAsync(Asking);
+        var admin = Showing(Admin);
+        await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{IndexedTable.Columns}}]}""", admin);
+        await node.SendAsync("PUT", "/v1/tables/t/rows/app/a", """{"s":"x","u":"mine"}""", admin);
+        await node.SendAsync("PUT", "/v1/tables/t/rows/web/b", """{"s":"x","u":"other"}""", admin);
+        await node.SendAsync("PUT", "/v1/tables/t/indexes/u", """{"columns":["u"],"unique":true}""", admin);
+        var failed = await node.SendAsync(
+            "PUT",
+            "/v1/tables/t/indexes/s",
+            """{"columns":["s"],"unique":true}""",
+            admin
+        );
+        var app = Showing(await MakeAsync(node, "app", """{"role":"write","on":["t/app/"]}"""));
+
+        var all = await node.GetAsync("/v1/tables/t/rows?index=u&prefix=app/", app);
+        var other = await node.GetAsync("/v1/tables/t/rows?prefix=app/&where=u:eq:other&count=true", app);
+        var listed = await node.GetAsync("/v1/tables/t/indexes", app);
+
+        Assert.Equal(403, (await node.GetAsync("/v1/tables/t/rows?index=u", app)).Status);
+        Assert.Equal(("app/a", "1"), (Assert.Single(all.Keys()), all["Raft-Scanned"]));
+        Assert.Equal((0, "0"), (other.Json.GetProperty("count").GetInt32(), other["Raft-Scanned"]));
+        Assert.Contains("web/b", failed.Text, StringComparison.Ordinal);
+        Assert.Equal(200, listed.Status);
+        Assert.DoesNotContain("web/b", listed.Text, StringComparison.Ordinal);
+    }
+}
