@@ -48,7 +48,7 @@ internal static class IndexChecks
         };
     }
 
-    /// <summary>Rejects a new definition of a table, in its stored form, that one of its indexes does not fit.</summary>
+    /// <summary>Rejects a new stored definition of a table that one of its indexes does not fit.</summary>
     public static Problem? CheckDefinition(IRowReader rows, string table, byte[] definition)
     {
         foreach (var index in TableIndex.Of(rows, table, rows.Position.Revision))

@@ -162,5 +162,5 @@ internal sealed record IndexFound(long Revision, SizedIndex Item, bool IsNew) : 
 
 internal sealed record IndexesListed(long Revision, IReadOnlyList<SizedIndex> Items) : Result;
 
-/// <summary>How many rows a table has, how many of them lack their entry, and how many entries lack their row.</summary>
+/// <summary>The rows of a table, those that lack their entry, and the entries that lack their row.</summary>
 internal sealed record IndexVerified(long Revision, long Rows, long Missing, long Extra) : Result;

@@ -289,7 +289,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
     private ReadOnlyMemory<byte> PositionOf(Row row) => _index?.Position ?? row.Key;
 
-    /// <summary>Counts a row as read, and checks it. One without a key is an entry that the index passes over.</summary>
+    /// <summary>Counts and checks a row. One without a key is an entry that the index passes over.</summary>
     private bool Matches(Row row)
     {
         _scanned += row.Key.IsEmpty ? 0 : 1;

@@ -16,7 +16,8 @@ public sealed class IndexModelTests
 
     private static readonly string[] _numbers =
     [
-        .. "null 0 -0.0 1 1.0 10e-1 2 -1 -1.5 -15e-1 -10 0.1 0.11 10 9007199254740992 9007199254740993 1e30 -1e-30".Split(),
+        .. "null 0 -0.0 1 1.0 10e-1 2 -1 -1.5 -15e-1 -10 0.1 0.11 10".Split(),
+        .. "9007199254740992 9007199254740993 1e30 -1e-30".Split(),
     ];
 
     private static readonly Dictionary<string, string[]> _values = new()
@@ -118,8 +119,13 @@ public sealed class IndexModelTests
 
     private static string Key(Random random) => $"k{random.Next(1, 4)}000{random.Next(10)}";
 
-    private static string Value(Random random) =>
-        $"{{{string.Join(',', _values.Where(_ => random.Next(4) > 0).Select(column => $"\"{column.Key}\":{Pick(random, column.Value)}"))}}}";
+    private static string Value(Random random)
+    {
+        var members = _values
+            .Where(_ => random.Next(4) > 0)
+            .Select(column => $"\"{column.Key}\":{Pick(random, column.Value)}");
+        return $"{{{string.Join(',', members)}}}";
+    }
 
     private static string Change(Random random) =>
         random.Next(8) switch
