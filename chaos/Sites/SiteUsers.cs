@@ -3,7 +3,7 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>Runs the <see cref="MovingUsers"/> against real sites, until one of those loses writes.</summary>
+/// <summary>Runs the <see cref="MovingUsers"/> against real sites.</summary>
 internal sealed class SiteUsers
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
@@ -18,7 +18,7 @@ internal sealed class SiteUsers
         _load = new MovingUsers(SiteLoad.Marks, sites.Count, SendAsync) { IsInDoubt = () => IsInDoubt };
     }
 
-    /// <summary>Set before the first site goes back. From then on the users need only be served again.</summary>
+    /// <summary>Set before a site loses writes. Until that act is judged, users need only be served again.</summary>
     public bool IsInDoubt { get; set; }
 
     public int ReadsAfterMoves => _load.ReadsAfterMoves;
@@ -42,6 +42,12 @@ internal sealed class SiteUsers
                     stuck.Add(new(Promise.SessionsGoForward, subject, "a response", $"none for {user.Session}"));
                 }
             }
+        }
+
+        if (IsInDoubt)
+        {
+            _load.Forgive();
+            IsInDoubt = false;
         }
 
         return [.. _load.Violations, .. stuck];

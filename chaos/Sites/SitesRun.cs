@@ -28,6 +28,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     private readonly List<SiteWorker> _workers = [];
     private readonly SiteHistory _history = new();
     private readonly Random _chance = new(options.Seed);
+    private SiteUsers _users = null!;
     private SiteReturn? _return;
 
     private List<Site> Alive => _sites.FindAll(static site => site.Nodes.Count > 0);
@@ -45,8 +46,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         await ShareAsync(links);
         _workers.AddRange(_sites.Select(static site => new SiteWorker(site)));
         await Task.WhenAll(_workers.Select(static worker => worker.SubscribeAsync()));
-        var users = new SiteUsers(_sites);
-        var load = new SiteLoad(_sites, _workers, users, _history, new Random(_chance.Next()));
+        _users = new SiteUsers(_sites);
+        var load = new SiteLoad(_sites, _workers, _users, _history, new Random(_chance.Next()));
         var second = _sites[1];
         List<(string Name, Func<long, Task> Do)> acts =
         [
@@ -56,7 +57,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
                 $"{second.Name} is away until the history is dropped",
                 _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))
             ),
-            ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links, users)),
+            ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
             ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
             ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
             ($"{second.Name} is recovered", _ => ReplaceAsync(links, second.RecoverAsync)),
@@ -72,7 +73,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             console.WriteLine(name);
             var since = _history.Now;
             await load.DuringAsync(() => act(since));
-            if (await JudgeAsync(users) is { Count: > 0 } broken)
+            if (await JudgeAsync() is { Count: > 0 } broken)
             {
                 return broken;
             }
@@ -213,13 +214,13 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     }
 
     /// <summary>The site writes rows again whose last writes it has lost, before it can notice that.</summary>
-    private async Task SetBackAsync(SiteLinks links, SiteUsers users)
+    private async Task SetBackAsync(SiteLinks links)
     {
         var site = _sites[1];
         await site.CopyFoldersAsync();
         await Task.Delay(_act, stop);
         var since = await ReplicateAsync(site);
-        users.IsInDoubt = true;
+        _users.IsInDoubt = true;
         await IsolateAsync(links, () => site.SetBackAsync(() => _history.Lose(site.Name, since)));
     }
 
@@ -276,11 +277,12 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     private async Task DestroyAsync(Site site, long since)
     {
         await Task.Delay(_act, stop);
+        _users.IsInDoubt = true;
         await site.DestroyAsync();
         _history.Lose(site.Name, since);
     }
 
-    private async Task<List<Violation>> JudgeAsync(SiteUsers users)
+    private async Task<List<Violation>> JudgeAsync()
     {
         await File.WriteAllLinesAsync(
             Path.Combine(options.Folder, "writes.txt"),
@@ -327,7 +329,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             }
         }
 
-        broken.AddRange(await users.JudgeAsync());
+        broken.AddRange(await _users.JudgeAsync());
         var pictures = await Task.WhenAll(Alive.Select(SitePicture.ReadAsync));
         var done = _history.Writes.Where(static write => write.Fate == Fate.Done).ToList();
         var (transactions, conflicts) = (
@@ -339,7 +341,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             $"  judged: {done.Count - transactions - anew} contested writes, {conflicts} versions in conflict, "
                 + $"{transactions} transactions, "
                 + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home, "
-                + $"{users.ReadsAfterMoves} reads after a move"
+                + $"{_users.ReadsAfterMoves} reads after a move"
         );
         broken.AddRange(SiteChecks.Of(_history, pictures));
         SiteChecks.NoteGone(_history, pictures);
@@ -347,7 +349,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         _return = null;
         return
             broken.Count > 0
-            || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty && users.ReadsAfterMoves > 0)
+            || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty && _users.ReadsAfterMoves > 0)
             ? broken
             : throw new HarnessException("too little happened to prove anything");
     }

@@ -63,11 +63,16 @@ internal sealed partial class Call
                 or StatusCodes.Status503ServiceUnavailable;
 
     /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
-    private (SessionToken Own, OtherSites? Others) SessionOfRejected() =>
-        Request.Headers[HeaderNames.Session] is [{ } text]
-        && api.Sessions.Read(HeaderNames.Session, text, out var own, out var others) is null
-            ? (own, others)
-            : default;
+    private (SessionToken Own, OtherSites? Others) SessionOfRejected()
+    {
+        if (Request.Headers[HeaderNames.Session] is not [{ } text])
+        {
+            return default;
+        }
+
+        _ = api.Sessions.Read(HeaderNames.Session, text, out var own, out var others);
+        return (own, others);
+    }
 
     /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
     public override ValueTask RejectAsync(Problem problem)

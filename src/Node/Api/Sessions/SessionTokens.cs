@@ -74,7 +74,9 @@ internal sealed class SessionTokens(NodeServices node)
     /// <param name="field">The header or parameter that has it, for the error.</param>
     /// <param name="text">The token.</param>
     /// <param name="own">What the session has seen in this cluster; the default for nothing, or with an error.</param>
-    /// <param name="others">What it has seen at other sites; null for nothing, or with an error.</param>
+    /// <param name="others">
+    /// What it has seen at other sites; null for nothing. With an error it has at most the token to send back.
+    /// </param>
     /// <returns>The error; null if the token is valid here.</returns>
     public Problem? Read(string field, string text, out SessionToken own, out OtherSites? others)
     {
@@ -86,8 +88,17 @@ internal sealed class SessionTokens(NodeServices node)
             return Problem.Malformed(field, $"{field} {NoToken}");
         }
 
-        var self = Self;
         var latest = tokens[0];
+        if (latest.Site.Lineage != 0 && !KnowsSiteOf(tokens) && MayLackSites())
+        {
+            others = new OtherSites(Positions: [], Text: "", Arrival: text);
+            return new Problem(ProblemCode.NotCaughtUp, "this node does not know the sites yet; nothing was done")
+            {
+                Retryable = true,
+            };
+        }
+
+        var self = Self;
         var hasJustArrived = self is not null && ComesFromOtherSite(tokens, self);
         if (!hasJustArrived)
         {
@@ -125,6 +136,16 @@ internal sealed class SessionTokens(NodeServices node)
 
         return isValid;
     }
+
+    private bool KnowsSiteOf(ReadOnlySpan<SessionToken> tokens) =>
+        Self is { } self && (tokens[0].Site.Lineage == self.Lineage || ComesFromOtherSite(tokens, self));
+
+    /// <summary>
+    /// A node that replays its log or is rebuilt would take a site's token for a stranger's, and end that session.
+    /// </summary>
+    private bool MayLackSites() =>
+        node.Consensus.Leadership is { Leader: null } or { IsRebuilding: true }
+        || (node.Consensus.Status is var status && (status.IsNew || status.AppliedIndex < status.CommitIndex));
 
     /// <summary>
     /// Whether another site has issued the latest token. One that is no longer linked counts if the session has also

@@ -241,6 +241,24 @@ public sealed class MovingSessionTests
     }
 
     [Fact]
+    public async Task Node_that_does_not_know_the_sites_yet_leaves_a_session_as_it_is()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        var arrived = Of(await eu.SendAsync("PUT", Row, "{}"));
+        var stayed = Of(await us.GetAsync(Row, arrived));
+        var member = TestNode.Members(1)[0];
+        await using var empty = await TestNode.StartAsync(member, [member]);
+
+        foreach (var session in (string[])[arrived, stayed])
+        {
+            var early = await empty.GetAsync(Row, session, Briefly);
+            Assert.Equal((503, "not-caught-up", session), (early.Status, early.Code, Of(early)));
+        }
+    }
+
+    [Fact]
     public async Task Site_below_state_version_7_gives_and_takes_no_token_of_a_site()
     {
         await using var eu = await StartAsync("eu");
