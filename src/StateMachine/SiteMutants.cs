@@ -48,6 +48,9 @@ public static class SiteMutants
     /// <summary>A site that starts writes under its usual origin at once.</summary>
     public const string NoSpareOrigin = "take-no-spare-origin";
 
+    /// <summary>A site merges although another run of it has claimed its unsent writes.</summary>
+    public const string OverlookStrandedWrites = "overlook-stranded-writes";
+
     /// <summary>A position counts by its revision alone, whatever its timeline.</summary>
     public const string TrustLostPositions = "trust-lost-positions";
 
@@ -82,6 +85,7 @@ public static class SiteMutants
         NoEcho,
         KeepEndedOrigins,
         NoSpareOrigin,
+        OverlookStrandedWrites,
         TrustLostPositions,
         RepeatEventIds,
     ];

@@ -1,3 +1,5 @@
+using RaftCluster.Tests.Simulation.Sites;
+
 namespace RaftCluster.Tests.Simulation;
 
 /// <summary>
@@ -47,6 +49,13 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
         Assert.Matches(
             "[1-9][0-9]* writes",
             await RunAsync(SimulationProcess.Restarts, FirstSeed, SeedRange.Count ?? 1)
+        );
+
+    [Fact, Long]
+    public async Task Newer_disk_of_a_site_keeps_its_unsent_writes() =>
+        Assert.Matches(
+            "[1-9][0-9]* writes",
+            await RunAsync(SimulationProcess.NewerDisk, FirstSeed, SeedRange.Count ?? NewerDiskRun.Variants)
         );
 
     private static string TraceOf(string report, int seed) =>

@@ -18,6 +18,7 @@ internal static class SimulationProcess
     public const string Leaderless = "leaderless";
     public const string Sites = "sites";
     public const string Restarts = "restarts";
+    public const string NewerDisk = "newer-disk";
     public const string Features = "features";
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
@@ -201,6 +202,10 @@ internal static class SimulationProcess
         {
             Sites => (nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises), SitesRun.RunAsync),
             Restarts => (nameof(ClusterSimulationTests.Restarts_of_a_site_leave_nothing_behind), RestartsRun.RunAsync),
+            NewerDisk => (
+                nameof(ClusterSimulationTests.Newer_disk_of_a_site_keeps_its_unsent_writes),
+                NewerDiskRun.RunAsync
+            ),
             Features => (nameof(ClusterSimulationTests.Leases_and_documents_keep_their_promises), FeaturesRun.RunAsync),
             _ => (nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises), LeaderlessRun.RunAsync),
         };

@@ -74,7 +74,8 @@ internal sealed class SharedTables
     /// is random. The upper half stays, because it identifies the site's name. Version 1 of the merge rules uses the
     /// plain origin, so that old log entries keep their effect.
     /// </remarks>
-    public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
+    public ulong OriginIn(SharedTable table) =>
+        UsesRulesV2 ? SiteNames.OriginInSharing(Origin, table.BaseOrigin) : Origin;
 
     /// <summary>Why this site may not write a row that has a home; null if it may.</summary>
     public string? RejectUnlessHome(SharedTable table, ReadOnlySpan<byte> key) =>

@@ -22,6 +22,9 @@ public sealed class SiteNames
     /// <summary>Whether two origins are of sites with the same name.</summary>
     public static bool AreOfOneSite(ulong one, ulong other) => NameHashIn(one) == NameHashIn(other);
 
+    /// <summary>The form that a site's origin has in the stamps of one sharing of a table.</summary>
+    public static ulong OriginInSharing(ulong origin, ulong baseOrigin) => origin ^ (uint)baseOrigin;
+
     /// <summary>Reads the sites that may have written a table.</summary>
     public static SiteNames Read(IRowReader rows, string table)
     {

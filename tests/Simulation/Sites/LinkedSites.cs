@@ -34,7 +34,8 @@ internal sealed class LinkedSites : IDisposable
 
     /// <param name="world">The run.</param>
     /// <param name="singleCluster">The size of a cluster that runs alone, and is no site; null for sites.</param>
-    public LinkedSites(World world, int? singleCluster = null)
+    /// <param name="needsThree">Whether there must be three sites. Otherwise the seed may draw two.</param>
+    public LinkedSites(World world, int? singleCluster = null, bool needsThree = false)
     {
         World = world;
         Network = new Network(world);
@@ -42,7 +43,7 @@ internal sealed class LinkedSites : IDisposable
         Backlog = TimeSpan.FromSeconds(world.Pick<int>([10, 150, 1000]));
         string[] names =
             singleCluster is not null ? ["n"]
-            : world.Chance(0.7) ? ["eu", "us", "ap"]
+            : needsThree || world.Chance(0.7) ? ["eu", "us", "ap"]
             : ["eu", "us"];
         All = [.. names.Select(name => new SimulatedSite(name, this, _folder, singleCluster))];
         Nodes = [.. All.SelectMany(site => site.Nodes)];

@@ -26,7 +26,7 @@ internal static class RestartsRun
         var shop = sites.All.MinBy(static site => site.Nodes.Count)!;
         sites.Beat();
         await SitesRun.ShareAsync(sites);
-        await MeetAsync(sites);
+        await SitesRun.MeetAsync(sites);
 
         await RestartAsync(sites, shop, RestartsWithLinks);
         world.Require(OriginsOf(shop, SharedHistory.Sums, OldRow) == 1, "restarts with working links leave origins");
@@ -37,10 +37,10 @@ internal static class RestartsRun
         world.Require(OriginsOf(shop, SharedHistory.Record, OldRow) > SeedRange.Restarts, "an origin came twice");
 
         await sites.HealAsync();
-        await MeetAsync(sites);
+        await SitesRun.MeetAsync(sites);
         await world.UntilAsync(() => audit.FindTombstone() ?? audit.FindGrownRow());
         await sites.InsistAsync(shop, "POST", "/v1/txn", WritesOf("new"));
-        await MeetAsync(sites);
+        await SitesRun.MeetAsync(sites);
         foreach (var site in sites.All)
         {
             string[] tables = [SharedHistory.Newest, SharedHistory.Record, SharedHistory.Sums];
@@ -72,17 +72,6 @@ internal static class RestartsRun
             {"op":"put","table":"{{{SharedHistory.Record}}}","key":"{{{key}}}","value":{}},
             {"op":"add","table":"{{{SharedHistory.Sums}}}","key":"{{{key}}}","column":"n","by":1}]}
             """;
-
-    /// <summary>Each link brings all earlier writes before a mark.</summary>
-    private static async Task MeetAsync(LinkedSites sites)
-    {
-        foreach (var site in sites.All)
-        {
-            var mark = $"/v1/tables/{SharedHistory.Marks}/rows/c{sites.World.Now.Ticks}";
-            await sites.InsistAsync(site, "PUT", mark, "{}");
-            await Task.WhenAll(sites.All.Select(other => sites.InsistAsync(other, "GET", mark, json: null)));
-        }
-    }
 
     private static int OriginsOf(SimulatedSite site, string table, string key)
     {

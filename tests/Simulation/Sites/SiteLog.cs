@@ -92,13 +92,20 @@ internal sealed class SiteLog(SimulatedSite site, Network network, World world)
         }
     }
 
+    /// <summary>What a snapshot of the site's disks would have.</summary>
+    public List<SiteEntry> Copy() => [.. _committed];
+
     /// <summary>Forgets the later entries, and gives the others to the nodes, which are down and empty.</summary>
-    public void SetBack(int length)
+    public void SetBack(int length) => StartOn(_committed.GetRange(0, length));
+
+    /// <summary>Replaces all entries, and gives them to the nodes, which are down and empty.</summary>
+    public void StartOn(List<SiteEntry> disk)
     {
-        _committed.RemoveRange(length, Length - length);
+        _committed.Clear();
+        _committed.AddRange(disk);
         _uncommitted.Clear();
-        MaxApplied = length;
-        site.Nodes.ForEach(node => Apply(node, length));
+        MaxApplied = Length;
+        site.Nodes.ForEach(node => Apply(node, Length));
     }
 
     /// <summary>Gives a node the entries that it lacks, up to an index.</summary>

@@ -72,6 +72,17 @@ internal static class SitesRun
         }
     }
 
+    /// <summary>Each link brings all earlier writes before a mark.</summary>
+    public static async Task MeetAsync(LinkedSites sites)
+    {
+        foreach (var site in sites.All)
+        {
+            var mark = $"/v1/tables/{SharedHistory.Marks}/rows/c{sites.World.Now.Ticks}";
+            await sites.InsistAsync(site, "PUT", mark, "{}");
+            await Task.WhenAll(sites.All.Select(other => sites.InsistAsync(other, "GET", mark, json: null)));
+        }
+    }
+
     private static string Definition(LinkedSites sites, string members) =>
         $$"""{"sites":[{{string.Join(',', sites.All.Select(site => $"\"{site}\""))}}],{{members}}}""";
 

@@ -104,7 +104,7 @@ internal sealed class SiteChanges(
                 return;
             }
 
-            if (ReadLogPage(from, out var page, out var builder) is { } problem)
+            if (ReadLogPage(from, firstRequested, out var page, out var builder) is { } problem)
             {
                 await request.RejectAsync(problem);
                 return;
@@ -187,12 +187,25 @@ internal sealed class SiteChanges(
     }
 
     /// <returns>Why the requesting site is not served; null if the page was read.</returns>
-    private Problem? ReadLogPage(long from, out SitePage page, out SitePageBuilder builder)
+    private Problem? ReadLogPage(long from, long firstRequested, out SitePage page, out SitePageBuilder builder)
     {
         using var rows = request.ReadRows();
-        var problem = CreateBuilder(rows, out builder);
-        page = problem is null ? builder.ReadLog(from) : null!;
-        return problem;
+        if (CreateBuilder(rows, out builder) is { } problem)
+        {
+            page = null!;
+            return problem;
+        }
+
+        page = builder.ReadLog(from);
+
+        // A link that starts or resumes requests the echo, and may have missed or lost anything.
+        var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
+        if (Format >= PageFormats.Fourth && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
+        {
+            page = page with { Head = page.Head with { Returns = returns } };
+        }
+
+        return null;
     }
 
     /// <returns>Why the requesting site is not served; null if the builder was created.</returns>
@@ -300,7 +313,6 @@ internal sealed class SiteChanges(
                 : page.Head;
         // From the third page format on, the head also reports how large a transaction this site's disks can take.
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
-        head = head.ConfirmedMark?.Timeline == accepted.Options.Claim.Timeline ? head with { Returns = null } : head;
         return request.RespondAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)
         );

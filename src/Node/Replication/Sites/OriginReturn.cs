@@ -1,71 +1,72 @@
-using System.Collections.Immutable;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// A start after which a site returned to its usual origin. Its stamps from then on claim every earlier write of that
-/// origin, so the site has vouched that there is none after <paramref name="Revision"/>. The other sites keep these
-/// records, and show them to each later run of the site.
+/// origin, so the site has vouched that it made none after <paramref name="Before"/>.
 /// </summary>
 /// <remarks>
 /// Example: site A writes the revisions 91 to 100 while it is cut off, and dies. It starts on a snapshot of revision
 /// 90, finds nothing later at B, and returns to its origin. If its newer disk starts again, a merge would take 91 to
-/// 100 for replaced. B shows it the return from 90, which is in its history, on a timeline that is not.
+/// 100 for replaced. B shows it the return from 90, which is in its history, and which it has not made itself.
 /// </remarks>
-/// <param name="From">The timeline of <paramref name="Revision"/>.</param>
-/// <param name="Revision">The site's last revision before that start.</param>
-/// <param name="On">The timeline on which it returned.</param>
-internal sealed record OriginReturn(ulong From, long Revision, ulong On)
+/// <param name="Before">The site's last position before that start. Its time is 0 if it was compacted.</param>
+/// <param name="Time">When it returned, in microseconds since 1970.</param>
+internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time)
 {
-    /// <summary>The list travels with each page, so it must be short.</summary>
-    private const int MaxCount = 8;
-
-    /// <summary>A site's list once it returns now. Without timelines it stays as it is.</summary>
-    public static ImmutableArray<OriginReturn>? Add(OwnSite self, Timelines timelines)
+    /// <summary>The return that a site makes if it leaves its spare origin now; null without timelines.</summary>
+    public static OriginReturn? Of(IRowReader rows, OwnSite self)
     {
-        if (self.SpareSince is not { } since)
-        {
-            return self.Returns;
-        }
-
         // A job of the leader may have written before the switch, so the start is where that timeline begins.
-        var started = timelines.Listed.LastOrDefault(timeline => timeline.First <= since + 1);
-        var before = timelines.At(started.First - 1);
-        if (before.Timeline == 0)
+        var started = rows.Timelines.Listed.LastOrDefault(timeline => timeline.First <= self.SpareSince + 1);
+        var (timeline, revision) = rows.Timelines.At(started.First - 1);
+        if (timeline == 0)
         {
-            return self.Returns;
+            return null;
         }
 
-        return Latest((self.Returns ?? []).Add(new OriginReturn(before.Timeline, before.Revision, timelines.Last.Id)));
+        var before = LinkPosition.Of(rows, revision) ?? new LinkPosition(revision, Time: 0, timeline);
+        return new OriginReturn(self.UsualOrigin ?? self.Id, before, rows.Position.Time);
     }
 
-    /// <summary>The part of a list that is kept; null for none.</summary>
-    public static ImmutableArray<OriginReturn>? Latest(ImmutableArray<OriginReturn>? returns) =>
-        returns?.TakeLast(MaxCount).ToImmutableArray();
-
-    /// <summary>Whether another run made this return, and so has claimed writes that only this run has.</summary>
+    /// <summary>Whether this return of another run has claimed writes that only this run has.</summary>
     /// <param name="rows">This site's rows, caught up.</param>
-    /// <param name="self">This site.</param>
-    /// <param name="confirmed">The last revision that the other site is known to have from this run.</param>
-    public bool StrandsWritesOf(IRowReader rows, OwnSite self, long confirmed)
+    /// <param name="definitions">Finds tables.</param>
+    /// <param name="confirmed">The last revision that all other sites are known to have from this run.</param>
+    /// <param name="mayHideEarlier">
+    /// Whether earlier returns are no longer listed. The other run may then have left this history anywhere.
+    /// </param>
+    public bool StrandsWrites(IRowReader rows, Definitions definitions, long confirmed, bool mayHideEarlier)
     {
-        var timelines = rows.Timelines;
-        var isOfOtherRun = timelines.At(Revision).Timeline == From && timelines.Listed.All(own => own.Id != On);
+        if (rows.Timelines.At(Before.Revision) == Before.OnTimeline)
+        {
+            return HasWritesAfter(rows, definitions, Math.Max(Before.Revision, confirmed), Before.Time);
+        }
 
-        // No other run writes under this one's spare origin.
-        var (first, last) = (Math.Max(Revision, confirmed) + 1, self.SpareSince ?? rows.Position.Revision);
-        return isOfOtherRun && first <= last && (first < rows.OldestRevision || HasWritten(rows, self, first, last));
+        return mayHideEarlier
+            && HasWritesAfter(rows, definitions, confirmed, LinkPosition.Of(rows, confirmed)?.Time ?? 0);
     }
 
-    private static bool HasWritten(IRowReader rows, OwnSite self, long first, long last)
+    /// <summary>
+    /// Reads the rows, because the history may be compacted. A record that was rewritten for another reason can still
+    /// name an earlier write of the origin.
+    /// </summary>
+    private bool HasWritesAfter(IRowReader rows, Definitions definitions, long revision, long time)
     {
-        using var change = rows.Changes(new ChangePosition(first));
-        while (change.NextTransaction() && change.Revision <= last)
+        var isRetained = revision >= Math.Max(1, rows.OldestRevision);
+        foreach (var table in SitePageBuilder.SharedTables(rows, definitions))
         {
-            while (change.NextChange())
+            var origin = SiteNames.OriginInSharing(Origin, table.Definition.Sharing.Base);
+            var records = rows.Range(SystemTables.Versions, SharedRows.KeysOf(table.Name), rows.Position.Revision);
+            foreach (var record in records.Where(record => record.Revision > revision))
             {
-                if (change.Table[0] != '$' && change.ReadSite() == self.Name)
+                var later = SeenIn(record).Where(write => write.Origin == origin && write.Time >= time);
+                var earlier = isRetained ? rows.Get(SystemTables.Versions, record.Key.Span, revision) : null;
+                if (!SeenIn(earlier).Covers(later))
                 {
                     return true;
                 }
@@ -73,5 +74,8 @@ internal sealed record OriginReturn(ulong From, long Revision, ulong On)
         }
 
         return false;
+
+        static VersionVector SeenIn(Row? record) =>
+            record is null ? VersionVector.Empty : SharedRecord.Read(record.Value).Versions.Seen;
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.StateMachine;
@@ -42,9 +41,6 @@ internal sealed record OwnSite(
 
     /// <summary>Its revision when it left its usual origin; null while it uses that.</summary>
     public long? SpareSince { get; init; }
-
-    /// <summary>Its latest returns to the usual origin, oldest first; null for none.</summary>
-    public ImmutableArray<OriginReturn>? Returns { get; init; }
 
     /// <summary>
     /// Whether it has writes that a merge would take for replaced, because another run of this site went on without
@@ -100,7 +96,6 @@ internal sealed record OwnSite(
                 Origin = null,
                 UsualOrigin = null,
                 SpareSince = null,
-                HasStrandedWrites = false,
             };
     }
 

@@ -64,8 +64,7 @@ internal sealed record PageHead(
     public bool? IsIdRetired { get; init; }
 
     /// <summary>
-    /// The requesting site's returns to its usual origin, as it has stored them; null for none, or if the request is
-    /// from the timeline that it follows.
+    /// Its <see cref="KnownReturns"/>; null for none, or if the requesting link has had them with an earlier page.
     /// </summary>
     public ImmutableArray<OriginReturn>? Returns { get; init; }
 

@@ -19,6 +19,7 @@ namespace RaftCluster.Node.Replication.Sites;
 [JsonSerializable(typeof(OwnSite))]
 [JsonSerializable(typeof(TableLineage))]
 [JsonSerializable(typeof(ImmutableArray<CopiedTable>), TypeInfoPropertyName = "CopiedTables")]
+[JsonSerializable(typeof(ImmutableArray<OriginReturn>), TypeInfoPropertyName = "OriginReturns")]
 internal sealed partial class SiteJson : JsonSerializerContext
 {
     /// <summary>Ids are 16 hexadecimal digits.</summary>

@@ -115,7 +115,6 @@ internal sealed partial class SiteLink
             // Identifies the transaction at that position, to detect a rollback of the other site.
             Mark = head.Last,
             Confirmed = head.Confirmed,
-            Returns = OriginReturn.Latest(head.Site.Returns),
             Copied = [.. copied],
             Relayed = RelayedAfter(site, head),
         };

@@ -26,7 +26,7 @@ internal sealed partial class SiteLink
     private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // 1. This site was rolled back: the other has confirmed a transaction that no longer exists here.
-        if (await _localRollback.TakeNewIdIfRolledBackAsync(self, storedOther, head, stop))
+        if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
         {
             LogSetBack(log, name);
             return true;
@@ -186,7 +186,6 @@ internal sealed partial class SiteLink
             Mark = null,
             Copied = [],
             Confirmed = head.Confirmed,
-            Returns = OriginReturn.Latest(head.Site.Returns),
         };
         _ = await local.StoreRowAsync(restarted, stop);
     }

@@ -136,7 +136,6 @@ internal sealed partial class SitePageBuilder
             // By these two, the requester detects that it was rolled back.
             ConfirmedMark = confirmedMark,
             IsIdRetired = pulled.HasRetired(_requesterId),
-            Returns = pulled.Returns,
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = pulled.Round,
             Compared = pulled.Compared,

@@ -1,6 +1,8 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -26,7 +28,6 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// delete writes which only this site has, it also suspends its links.
     /// </summary>
     /// <param name="self">This site's identity when it sent the request.</param>
-    /// <param name="other">The local row about the other site.</param>
     /// <param name="head">
     /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
     /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
@@ -34,13 +35,13 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// </param>
     /// <returns>Whether it was rolled back.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
-    public async ValueTask<bool> TakeNewIdIfRolledBackAsync(
-        OwnSite self,
-        SiteRow other,
-        PageHead head,
-        CancellationToken stop
-    )
+    public async ValueTask<bool> TakeNewIdIfRolledBackAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
+        if (head.Returns is { } returns && await SuspendIfStrandedAsync(self, returns, stop))
+        {
+            return true;
+        }
+
         // Most pages repeat the confirmation of the one before, which need not be checked again.
         var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.ConfirmedMark);
         if (isAlreadyChecked || !ShowsLostTransaction(head))
@@ -49,31 +50,91 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             return false;
         }
 
-        // A follower may have sent the other site a revision that this leader has yet to apply. So catch up, and check
-        // again.
-        using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
-        if (await ReadBarrier.WaitAsync(local.Consensus, limit.Token) is null)
-        {
-            // No majority has confirmed the leader in time.
-            throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
-        }
-
+        // A follower may have sent the other site a revision that this leader has yet to apply.
+        await CatchUpAsync(stop);
         if (!ShowsLostTransaction(head))
         {
             return false;
         }
 
-        var newIdentity = BuildNewIdentity(self, other, head);
+        await TakeNewIdAsync(BuildNewIdentity(self, isStranded: false), stop);
+        return true;
+    }
 
+    /// <summary>
+    /// Stores the returns that are news. Each is judged only then, so that an operator's <c>raftctl site name</c>
+    /// settles it.
+    /// </summary>
+    /// <returns>Whether one of them has stranded writes of this site.</returns>
+    private async Task<bool> SuspendIfStrandedAsync(
+        OwnSite self,
+        ImmutableArray<OriginReturn> shown,
+        CancellationToken stop
+    )
+    {
+        var (known, news) = FindNews(shown);
+        if (news.Count == 0)
+        {
+            return false;
+        }
+
+        var ofOtherRuns = news.FindAll(one => SiteNames.AreOfOneSite(one.Origin, self.Id));
+#if CHAOS
+        ofOtherRuns = Mutant.Is(SiteMutants.OverlookStrandedWrites) ? [] : ofOtherRuns;
+#endif
+        if (ofOtherRuns.Count > 0)
+        {
+            await CatchUpAsync(stop);
+            if (HasStrandedWrites(known, ofOtherRuns))
+            {
+                await TakeNewIdAsync(known.AddTo(BuildNewIdentity(self, isStranded: true)), stop);
+                return true;
+            }
+        }
+
+        _ = await local.ProposeAsync(known.AddTo(new Transaction(Requires: [], If: [], Then: [], Else: [])), stop);
+        return false;
+    }
+
+    /// <returns>The list with the shown returns, and those in it that are not stored yet.</returns>
+    private (KnownReturns Known, List<OriginReturn> News) FindNews(ImmutableArray<OriginReturn> shown)
+    {
+        using var rows = local.Store.Read();
+        var stored = KnownReturns.Read(rows);
+        var known = stored.With(shown);
+        return (known, [.. known.All.Except(stored.All)]);
+    }
+
+    private bool HasStrandedWrites(KnownReturns known, List<OriginReturn> ofOtherRuns)
+    {
+        using var rows = local.Store.Read();
+
+        // A site that had not heard of the other run may have confirmed this run's writes, and replaced them later.
+        var confirmed = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
+        return ofOtherRuns.Exists(one =>
+            one.StrandsWrites(rows, local.Definitions, confirmed, mayHideEarlier: known.MayLackEarlier(one))
+        );
+    }
+
+    private async Task CatchUpAsync(CancellationToken stop)
+    {
+        using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
+        if (await ReadBarrier.WaitAsync(local.Consensus, limit.Token) is null)
+        {
+            throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
+        }
+    }
+
+    private async Task TakeNewIdAsync(Transaction newIdentity, CancellationToken stop)
+    {
         // This site may have lost the latest versions of the rows whose home it is, so their writes must wait until it
         // has caught up. Block them first: once the id is new, no page shows the rollback any more.
         await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(newIdentity, stop);
-        return true;
     }
 
     /// <summary>The transaction that gives this site a new id, and records when it noticed the rollback.</summary>
-    private Transaction BuildNewIdentity(OwnSite self, SiteRow other, PageHead head)
+    private Transaction BuildNewIdentity(OwnSite self, bool isStranded)
     {
         using var rows = local.Store.Read();
         if (OwnSite.Read(rows) is not { } current || current.Id != self.Id)
@@ -89,8 +150,6 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             Cluster = ~current.Cluster,
             SetBackTime = local.Now,
         };
-
-        var isStranded = (head.Returns ?? []).Any(one => one.StrandsWritesOf(rows, current, other.Confirmed));
         var identity = OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored);
 
         // The transaction writes the site's row, unless that has changed since it was read. It must suspend the links

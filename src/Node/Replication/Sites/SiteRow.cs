@@ -66,9 +66,6 @@ internal sealed record SiteRow(
     /// </summary>
     public ImmutableArray<ulong>? FormerIds { get; init; }
 
-    /// <summary>Its <see cref="OwnSite.Returns"/>, as of the last stored page; null for none.</summary>
-    public ImmutableArray<OriginReturn>? Returns { get; init; }
-
     /// <summary>
     /// When the link last found a gap while shared rows had deadlines, in microseconds since 1970. A gap means that the
     /// other site had compacted changes before they arrived here. The tables are then copied again, but a row that was

@@ -103,7 +103,8 @@ internal sealed partial class SiteService
         var isRestored = self is not null;
         var otherSites = SiteRow.ReadAll(rows).Others;
         var sitesToSuspend = isRestored ? otherSites : [];
-        var isReplacement = isRestored && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
+        var isReplacement =
+            self is { HasStrandedWrites: false } && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
         var suspensions = sitesToSuspend.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
         return identityUpdate with { Then = [.. identityUpdate.Then, .. suspensions] };
     }

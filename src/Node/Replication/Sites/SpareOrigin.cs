@@ -202,9 +202,10 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         // the usual origin, so the spare one takes its place for good.
         var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
         var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
-        var returns = mayHaveDroppedSite ? self.Returns : OriginReturn.Add(self, rows.Timelines);
-        var released = self with { Origin = usual, UsualOrigin = usual, SpareSince = null, Returns = returns };
-        return released.ToConditionalWrite(rows);
+        var release = (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
+        return !mayHaveDroppedSite && OriginReturn.Of(rows, self) is { } made
+            ? KnownReturns.Read(rows).With([made]).AddTo(release)
+            : release;
     }
 
     /// <summary>Blocking and unblocking a home also write the definition, but leave its edition as it is.</summary>

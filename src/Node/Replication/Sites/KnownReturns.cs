@@ -1,0 +1,72 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The latest <see cref="OriginReturn"/>s of all sites, in the row <c>$returns</c> of <c>$sites</c>. They travel ahead
+/// of the rows: a link stores those in a page's head before it applies the page. So whoever has a stamp that claims a
+/// run's writes can tell that run, whichever way the stamp came, and whatever was removed or restored since.
+/// </summary>
+/// <param name="All">Oldest first.</param>
+/// <param name="Revision">The row's revision; 0 if there is none.</param>
+internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revision)
+{
+    /// <summary>How many returns to one origin are kept.</summary>
+    public const int MaxPerOrigin = 64;
+
+    /// <summary>Only origins that have ended long ago can fill the list.</summary>
+    private const int MaxCount = 16 * MaxPerOrigin;
+
+    /// <summary>It is no valid site name.</summary>
+    private static ReadOnlySpan<byte> Key => "$returns"u8;
+
+    public static KnownReturns Read(IRowReader rows) =>
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row
+            ? new KnownReturns(Parse(row), row.Revision)
+            : new KnownReturns([], Revision: 0);
+
+    /// <summary>The list for a page's head; null if it has not changed from this revision on.</summary>
+    public static ImmutableArray<OriginReturn>? ReadIfChanged(IRowReader rows, long from) =>
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row && row.Revision >= from
+            ? Parse(row)
+            : null;
+
+    /// <summary>Adds returns. All sites drop the same ones, so none comes back as news.</summary>
+    public KnownReturns With(IEnumerable<OriginReturn> returns)
+    {
+        var ofEachOrigin = InOrder(All.Union(returns))
+            .GroupBy(static one => one.Origin)
+            .SelectMany(static same => same.TakeLast(MaxPerOrigin));
+        return this with { All = [.. InOrder(ofEachOrigin).TakeLast(MaxCount)] };
+
+        static IEnumerable<OriginReturn> InOrder(IEnumerable<OriginReturn> all) =>
+            all.OrderBy(static one => one.Time)
+                .ThenBy(static one => one.Origin)
+                .ThenBy(static one => one.Before.Revision);
+    }
+
+    /// <summary>Whether returns to the same origin from before this one may have been dropped.</summary>
+    public bool MayLackEarlier(OriginReturn one) =>
+        All.Where(other => other.Origin == one.Origin).ToList() is { Count: MaxPerOrigin } same && same[0] == one;
+
+    /// <summary>Lets a transaction write the list too, and fail if the row was written since it was read.</summary>
+    public Transaction AddTo(Transaction transaction)
+    {
+        var key = Key.ToArray();
+        var unchanged = Condition.OnNumber(
+            SystemTables.Sites,
+            key,
+            ConditionSubject.Revision,
+            Comparison.Equal,
+            Revision
+        );
+        var list = JsonSerializer.SerializeToUtf8Bytes(All, SiteJson.Default.OriginReturns);
+        Operation put = new Operation.Put(SystemTables.Sites, key, list, SystemTables.ContentType);
+        return transaction with { If = [.. transaction.If, unchanged], Then = [.. transaction.Then, put] };
+    }
+
+    private static ImmutableArray<OriginReturn> Parse(Row row) =>
+        JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OriginReturns);
+}
