@@ -95,7 +95,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
         // After is the bookmark for the next page; null at the table's end. A table's pages have its rows, then its
         // tombstones, and then its lost versions. Those are not compared, so the table is done once they start.
-        if (page.Head.After is { } bookmark && !SitePageBuilder.IsInLostVersions(bookmark))
+        if (page.Head.After is { } bookmark && !TablePageReader.IsInLostVersions(bookmark))
         {
             _bookmark = bookmark;
         }

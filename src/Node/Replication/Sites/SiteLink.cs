@@ -14,16 +14,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </para>
 /// </summary>
 /// <remarks>
-/// This file has the loop. The other parts are <c>SiteLink.Requests.cs</c> (fetches pages), <c>SiteLink.Heads.cs</c>
-/// (reacts to restores, rollbacks and upgrades), <c>SiteLink.Copies.cs</c> (initial copies), <c>SiteLink.Apply.cs</c>
-/// (applies a page), <c>SiteLink.Comparisons.cs</c>, and <c>SiteLink.Logging.cs</c> (the status and the log). In all of
-/// them, <c>self</c> is this site's identity, and <c>site</c> is the local row about the other site.
+/// Here and in the link's parts, <c>self</c> is this site's identity, and <c>site</c> the local row about the other.
 /// </remarks>
-/// <param name="name">The other site.</param>
-/// <param name="local">This cluster.</param>
-/// <param name="client">Sends requests to the site.</param>
-/// <param name="log">Where it is logged when the link stalls and resumes.</param>
-internal sealed partial class SiteLink(string name, LocalSite local, SiteClient client, ILogger log)
+internal sealed class SiteLink
 {
     /// <summary>The pause before a retry grows with each failure in a row: 100 ms, 200 ms, and so on to 1 s.</summary>
     private const int MaxRetryPauses = 10;
@@ -36,37 +29,38 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(100);
 
-    private readonly DefinitionSync _definitions = new(local);
+    private readonly string _name;
+    private readonly LocalSite _local;
+    private readonly LinkCursor _cursor;
+    private readonly LinkStatus _status;
+    private readonly PageRequests _requests;
+    private readonly HeadCheck _heads;
+    private readonly DefinitionSync _definitions;
+    private readonly InitialCopies _copies;
+    private readonly PageApplier _pages;
+    private readonly ComparisonRounds _comparisons;
 
-    /// <summary>Which revision of the other site the link requests next.</summary>
-    private Cursor _cursor;
-
-    /// <summary>
-    /// Whether the last step found nothing left to do, so that the next request may wait for changes.
-    /// <see cref="UpdateState"/> sets it once a page has reached the other site's newest revision, and no copy is due.
-    /// </summary>
+    /// <summary>Whether the last step found nothing left to do, so the next request may wait for changes.</summary>
     private bool _isCaughtUp;
 
     private int _failuresInRow;
 
-    /// <summary>
-    /// A page may have a delta in place of a whole row: the difference from an earlier record of that row, its base.
-    /// After such a page has failed, the link requests whole rows until it has reached this revision of the other site.
-    /// The id is kept too, because a restored site has a new one, and reuses its revisions.
-    /// </summary>
-    private (ulong SiteId, long Revision) _wholeRowsUntil;
+    /// <param name="name">The other site.</param>
+    public SiteLink(string name, LocalSite local, SiteClient client, ComparisonSchedule schedule, ILogger log)
+    {
+        (_name, _local) = (name, local);
+        _cursor = new LinkCursor(local.Time);
+        _status = new LinkStatus(name, local.Time, log);
+        _requests = new PageRequests(name, local, client, _status);
+        _heads = new HeadCheck(local, _cursor, _status, log);
+        _definitions = new DefinitionSync(local);
+        _copies = new InitialCopies(local, _cursor, _requests, _status);
+        _pages = new PageApplier(local, _cursor);
+        _comparisons = new ComparisonRounds(local, schedule, _requests, _status, log);
+    }
 
-    /// <summary>
-    /// The other site's newest revision when the link first reached it, or reached it again; null until then. Up to
-    /// there the link also requests the echo: the changes that came from this site. This site may have lost them in a
-    /// rollback, and nothing shows that if the other site has removed its link meanwhile.
-    /// </summary>
-    private long? _echoUntil;
-
-    /// <summary>Whether a comparison of both sites' rows is running. It makes one step after each page.</summary>
-    private bool IsComparing => _comparison is not null;
-
-    private bool NeedsEcho => _echoUntil is not { } until || _cursor.Next <= until;
+    /// <summary>Safe to read from any thread.</summary>
+    public LinkState State => _status.State;
 
     /// <summary>Runs while this node is the leader. After any error it retries with the site's next address.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -77,7 +71,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             {
                 await StepAsync(stop);
                 _failuresInRow = 0;
-                _timeoutsSinceSuccess = 0;
+                _requests.NoteSuccess();
             }
             catch (MissingBaseException)
             {
@@ -86,14 +80,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             catch (StorageException failed)
             {
                 // A node whose row store has failed must exit.
-                local.Consensus.Fail(failed);
+                _local.Consensus.Fail(failed);
                 return;
             }
             catch (Exception failed)
             {
                 // Any other error is retried, so that a bad response from another site can't end the link or the node.
                 RecordFailure(failed, stop);
-                await Task.Delay(_retryPause * _failuresInRow, local.Time, stop)
+                await Task.Delay(_retryPause * _failuresInRow, _local.Time, stop)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -106,34 +100,39 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     {
         var (self, site) = ReadSites();
         ThrowIfSuspended(self, site);
-        ResetCursorIfRowChanged(site);
+        _cursor.ResetIfRowChanged(site);
 
         // 1. Fetch the head and the first changes. A page can be larger than memory, so "body" streams the rest.
         var query = QueryOfNextPage();
-        using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
-        var deltas = AcceptsDeltas(self, site) ? new DeltaExpander() : null;
-        var options = new PageOptions(Deltas: deltas is not null, Echo: NeedsEcho, local.Position);
-        var page = await GetPageAsync(self, site, query, options, body, stop);
+        using var body = new PageBody(StagedChunks.MaxChunkBytes, _local.Time);
+        var deltas = _cursor.AcceptsDeltas(self, site) ? new DeltaExpander() : null;
+        var options = new PageOptions(Deltas: deltas is not null, _cursor.NeedsEcho, _local.Position);
+        var page = await _requests.GetPageAsync(self, site, query, options, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
 
         // 2. React if the head shows a restore, a rollback or an upgrade. The page then belongs to an outdated state.
-        var hasChangedState = await HandleHeadAsync(self, site, head, stop);
+        var hasChangedState = await _heads.HandleAsync(self, site, head, stop);
         if (hasChangedState)
         {
             return;
         }
 
-        _echoUntil ??= head.Revision;
+        _cursor.NoteContact(head);
 
         // 3. Adopt the other site's table definitions. "problem" says why some table can't be replicated, or is null.
         var (replicable, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
 
         // 4. A table needs its initial copy before the link can follow it, that is, apply its changes.
-        var followed = WithCompleteCopy(replicable, site);
-        if (FindTablesToCopy(replicable, followed) is { Count: > 0 } tablesToCopy)
+        var followed = InitialCopies.FindFollowed(replicable, site);
+        if (_copies.FindDue(replicable, followed) is { Count: > 0 } tablesToCopy)
         {
-            await CopyAsync(self, site, tablesToCopy, RevisionToCopyAt(followed), head, problem, stop);
+            if (!await _copies.RunAsync(self, site, tablesToCopy, followed.Count > 0, head, problem, stop))
+            {
+                // All tables must be copied again. The copy has rewritten the site's row.
+                await _heads.RestartAsync(ReadSites().Site, head, stop);
+            }
+
             return;
         }
 
@@ -148,29 +147,30 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         int transactionCount;
         try
         {
-            transactionCount = await ApplyPageAsync(self, site, page, body, followed, deltas, stop);
+            transactionCount = await _pages.ApplyAsync(self, site, page, body, followed, deltas, stop);
         }
         catch when (deltas is { HasSeenDelta: true })
         {
-            // The deltas may be the cause, so the link requests whole rows until it has passed this page, and at least
-            // the page's first revision.
-            _wholeRowsUntil = (site.Id, Math.Max(head.Next, _cursor.Next + 1));
+            // The deltas may be the cause.
+            _cursor.AvoidDeltasIn(head);
             throw;
         }
 
         await AdoptMovedHomesAsync(self, head, followed, stop);
 
         // 6. Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
-        ReportFault(problem);
-        UpdateState(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
+        _status.ReportFault(problem);
+        _status.NoteApplied(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
 
         // 7. Advance a comparison, if one is due.
-        await CompareAsync(head, followed, stop);
+        (self, site) = ReadSites();
+        var hasStartedRound = await _comparisons.AdvanceAsync(self, site, head, followed, stop);
+        _isCaughtUp = State is { Behind: 0, Copying: null } && !hasStartedRound;
 
         var writesKeepComing = transactionCount > 1;
         if (_isCaughtUp && writesKeepComing)
         {
-            await Task.Delay(_batchDelay, local.Time, stop);
+            await Task.Delay(_batchDelay, _local.Time, stop);
         }
     }
 
@@ -186,13 +186,6 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
     }
 
-    /// <summary>The tables whose initial copy the site's row records as complete.</summary>
-    private static List<LinkedTable> WithCompleteCopy(List<LinkedTable> tables, SiteRow site)
-    {
-        var completeCopies = site.Copied.ToHashSet();
-        return tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
-    }
-
     /// <summary>
     /// Adopts the homes in the other site's definitions, but only once the link has applied the revision that wrote the
     /// definition. So if a row's home moves to this site, all writes of the former home are here first.
@@ -206,39 +199,15 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     {
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
-            await _definitions.AdoptHomesAsync(table, self.Name, name, stop);
+            await _definitions.AdoptHomesAsync(table, self.Name, _name, stop);
         }
-    }
-
-    /// <summary>
-    /// Continues from the stored position if the site's row was written, by this link or anything else.
-    /// </summary>
-    private void ResetCursorIfRowChanged(SiteRow site)
-    {
-        if (_cursor.RowRevision != site.Revision)
-        {
-            _cursor = new Cursor(
-                site.Revision,
-                RowReadAt: local.Time.GetTimestamp(),
-                Next: site.Position + 1,
-                site.Mark,
-                HasPassedWrites: false
-            );
-        }
-    }
-
-    /// <summary>Deltas need the third page format, and are not requested again for a page that has failed.</summary>
-    private bool AcceptsDeltas(OwnSite self, SiteRow site)
-    {
-        var isRetryingFailedPage = site.Id == _wholeRowsUntil.SiteId && _cursor.Next < _wholeRowsUntil.Revision;
-        return self.Format >= PageFormats.Third && !isRetryingFailedPage;
     }
 
     private string QueryOfNextPage()
     {
         // "wait" is how long the other site may hold the request while it has no changes. A running comparison advances
         // only between two pages, so a long wait would slow it down.
-        var waitIfCaughtUp = IsComparing ? _batchDelay : SiteClient.LongPollTime;
+        var waitIfCaughtUp = _comparisons.IsRunning ? _batchDelay : SiteClient.LongPollTime;
         var wait = Duration.Format(_isCaughtUp ? waitIfCaughtUp : TimeSpan.Zero);
         return string.Create(CultureInfo.InvariantCulture, $"from={_cursor.Next}&wait={wait}");
     }
@@ -250,46 +219,22 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var fault = LinkException.Of(failed);
         if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
         {
-            ReportFault(fault);
+            _status.ReportFault(fault);
         }
 
-        // The retry uses the site's next address. Timeouts are counted, so that every few attempts get a longer one.
-        _addressIndex++;
-        _echoUntil = null;
+        _requests.NoteFailure(failed);
+        _cursor.RestartEcho();
         _failuresInRow = Math.Min(_failuresInRow + 1, MaxRetryPauses);
         _isCaughtUp = false;
-        _timeoutsSinceSuccess += failed is OperationCanceledException ? 1 : 0;
     }
 
     private (OwnSite Own, SiteRow Site) ReadSites()
     {
-        using var rows = local.Store.Read();
+        using var rows = _local.Store.Read();
         return (
             OwnSite.Read(rows)
                 ?? throw new LinkException(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
-            SiteRow.Read(rows, name) ?? throw new LinkException(LinkReason.Starting, "it was removed")
+            SiteRow.Read(rows, _name) ?? throw new LinkException(LinkReason.Starting, "it was removed")
         );
     }
-
-    /// <summary>
-    /// The link's position in memory. It may be ahead of the stored one, which is not written for every page.
-    /// </summary>
-    /// <param name="RowRevision">The revision of the site's row from which the cursor started.</param>
-    /// <param name="RowReadAt">When it started from that row, as a timestamp of the monotonic clock.</param>
-    /// <param name="Next">The other site's revision to request next.</param>
-    /// <param name="Mark">
-    /// The position of the other site's transaction before <c>Next</c>. If that site later reports another one for
-    /// this revision, it was rolled back.
-    /// </param>
-    /// <param name="HasPassedWrites">
-    /// Whether the other site did more than store its links' positions in the revisions since the stored position.
-    /// If so, the new position is worth storing, because that site can then compact those revisions.
-    /// </param>
-    private readonly record struct Cursor(
-        long RowRevision,
-        long RowReadAt,
-        long Next,
-        LinkPosition? Mark,
-        bool HasPassedWrites
-    );
 }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// came from third sites. So each transaction arrives after everything that its writer had seen, whichever link
 /// delivers it first.
 /// <para>
-/// <c>_rows</c> is the read view, <c>_head</c> the page's head as of that view, and <c>_changes</c> the buffer of the
+/// <c>_rows</c> is the read view, <c>Head</c> the page's head as of that view, and <c>_changes</c> the buffer of the
 /// page's changes. <c>ExpandedLength</c> is that buffer's length with whole rows in place of deltas. The methods
 /// <c>AddIfSharedWrite</c> and <c>AddIfDropsLostVersion</c> append the iterator's current change to the buffer, if the
 /// site needs it.
@@ -60,12 +60,12 @@ internal sealed partial class SitePageBuilder
         // differs from the previous page's Last, the requesting site knows that this site was rolled back.
         var before = LinkPosition.Of(_rows, from - 1);
         var isCompacted = from < _rows.OldestRevision;
-        var isNothingNew = from > _head.Revision;
+        var isNothingNew = from > Head.Revision;
         if (isCompacted || isNothingNew)
         {
             // Compacted tells the site to copy the tables again.
             var nextToRequest = isNothingNew ? from : PageHead.Compacted;
-            return new SitePage(_head with { Next = nextToRequest, Before = before, Last = before }, Changes: default);
+            return new SitePage(Head with { Next = nextToRequest, Before = before, Last = before }, Changes: default);
         }
 
         var next = from;
@@ -82,7 +82,7 @@ internal sealed partial class SitePageBuilder
             last = LinkPosition.Of(_rows, iterator);
         }
 
-        var head = _head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
+        var head = Head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
         // An interrupted transaction may have its shared rows in a later chunk.
         return PageOf(head with { IsAwaited = Format >= PageFormats.Fourth && (_hasSharedChange || HasMoreChunks) });
     }

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Builds one page, the response to another site's link: a head with this site's state, and a list of changes. This
 /// file builds the head, and appends records in the format that the requesting site accepts. The records come from one
 /// of two sources. <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and
-/// <c>SitePageBuilder.Changes.cs</c> selects what to send of it. <c>SitePageBuilder.Copy.cs</c> reads a table at one
+/// <c>SitePageBuilder.Changes.cs</c> selects what to send of it. <see cref="TablePageReader"/> reads a table at one
 /// revision, for an initial copy or a comparison.
 /// </summary>
 internal sealed partial class SitePageBuilder
@@ -23,19 +23,18 @@ internal sealed partial class SitePageBuilder
     public const int MaxBytes = 1 << 20;
 
     /// <summary>A page ends after scanning this many rows or revisions, even if none of them is for the site.</summary>
-    private const int MaxScanned = 20_000;
+    public const int MaxScanned = 20_000;
 
     /// <summary>
     /// A page ends after reading this many bytes of records, so that the site gets a response before it times out.
     /// </summary>
-    private const int MaxReadBytes = 64 << 20;
+    public const int MaxReadBytes = 64 << 20;
 
     private readonly ulong _requesterId;
 
     /// <summary>The tables that are shared with the requesting site.</summary>
     private readonly Dictionary<string, Table> _tables;
 
-    private readonly PageHead _head;
     private readonly ArrayBufferWriter<byte> _changes = new();
     private IRowReader _rows;
     private long _bytesRead;
@@ -69,8 +68,14 @@ internal sealed partial class SitePageBuilder
         // confirms none of its revisions, and reports no table as copied.
         var hasNewId = requester.Id != requesterId;
         var pulled = hasNewId ? requester with { Position = 0, Copied = [], Mark = null } : requester;
-        _head = BuildHead(self, pulled, sharedWithOthersOnly, definitions, clock);
+        Head = BuildHead(self, pulled, sharedWithOthersOnly, definitions, clock);
     }
+
+    /// <summary>The part of the head that does not depend on which changes the page has.</summary>
+    public PageHead Head { get; }
+
+    /// <summary>The length of the buffered changes.</summary>
+    public int Length => _changes.WrittenCount;
 
     /// <summary>
     /// The newest of <see cref="PageFormats"/> that the requesting site accepts. The second adds deadlines and merged
@@ -102,7 +107,13 @@ internal sealed partial class SitePageBuilder
             .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
             .Where(static table => !table.Definition.Sites.IsEmpty);
 
-    /// <summary>The part of the head that does not depend on which changes the page has.</summary>
+    /// <summary>Reads a page with a <see cref="TablePageReader"/>.</summary>
+    /// <returns>Null when the table is not shared with the site.</returns>
+    public SitePage? ReadTablePage(string name, long revision, byte[] after, bool withLost = true) =>
+        _tables.TryGetValue(name, out var table)
+            ? new TablePageReader(_rows, table, revision, this).Read(after, withLost)
+            : null;
+
     /// <param name="self">This site.</param>
     /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
     /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
@@ -181,12 +192,12 @@ internal sealed partial class SitePageBuilder
             }),
         ];
 
-    private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
+    public SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
 
     /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
     /// <param name="kind">The kind of the change.</param>
     /// <param name="previous">The row's previous record, if a delta against it may be sent instead.</param>
-    private void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
+    public void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
     {
         // A record without versions has nothing to send.
         if (record.Versions.Newest is null)
@@ -232,10 +243,10 @@ internal sealed partial class SitePageBuilder
     /// Adds a row's expiry from its lease, if its record has none. That is so for rows from before the table was
     /// shared, or before this site replicated expiries. <c>row</c> is the row as of <c>revision</c>; null if deleted.
     /// </summary>
-    private SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
+    public SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
     {
         // Here it is this site's own format that counts, not the requester's. Lease is 0 for a row without one.
-        var self = _head.Site;
+        var self = Head.Site;
         var replicatesDeadlines = self.Format >= PageFormats.Second;
         if (row is not { Lease: > 0 } || !replicatesDeadlines)
         {
@@ -254,7 +265,7 @@ internal sealed partial class SitePageBuilder
         if (lease.Implicit)
         {
             // The server has created the lease, as for a put with a TTL.
-            var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: _head.Clock);
+            var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: Head.Clock);
             expiries = expiries.With(record.Versions.Newest!.Stamp, deadline);
         }
         else if (replicatesClientLeases)

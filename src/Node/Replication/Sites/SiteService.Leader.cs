@@ -79,7 +79,7 @@ internal sealed partial class SiteService
     private async Task ReconcileAsync(CancellationToken leadershipEnded)
     {
         // A new or restored site gets its id.
-        await EnsureIdentityAsync(leadershipEnded);
+        await _identity.EnsureAsync(leadershipEnded);
 
         // The first leader after a restart of all nodes switches to a spare origin, in case the disks were rolled back.
         await _origin.AcquireAsync(leadershipEnded);
@@ -98,7 +98,7 @@ internal sealed partial class SiteService
         await StopLinksAsync(hasSameId ? _links.Keys.Except(configured) : _links.Keys);
 
         // After an upgrade, store the newer page format that this site accepts. The links report it to the other sites.
-        if (configured.Length > 0 && FindNewFormat() is { } formatUpdate)
+        if (configured.Length > 0 && _identity.FindNewFormat() is { } formatUpdate)
         {
             _ = await _local.ProposeAsync(formatUpdate, leadershipEnded);
         }
@@ -118,12 +118,8 @@ internal sealed partial class SiteService
 
     private void StartLink(string site, CancellationToken leadershipEnded)
     {
-        var link = new SiteLink(site, _local, Client, _log)
-        {
-            ComparisonPeriod = ComparisonPeriod,
-            // An operator requests a comparison by raising this number, which the link polls.
-            RequestedRound = () => _requestedRounds.GetValueOrDefault(site),
-        };
+        var schedule = new ComparisonSchedule(ComparisonPeriod, () => _requestedRounds.GetValueOrDefault(site));
+        var link = new SiteLink(site, _local, Client, schedule, _log);
         var stop = CancellationTokenSource.CreateLinkedTokenSource(leadershipEnded);
 
         // Task.Run keeps the link's first steps from delaying the loop that starts it.

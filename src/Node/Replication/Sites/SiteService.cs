@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
@@ -11,13 +12,14 @@ namespace RaftCluster.Node.Replication.Sites;
 /// each other site, and runs the cleanup jobs for tombstones, lost versions and orphaned rows (those on a lease that no
 /// site will end). In a cluster that shares nothing, it only polls.
 /// </summary>
-/// <remarks>
-/// This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops, and
-/// <c>SiteService.Identity.cs</c> keeps this site's id and page format up to date.
-/// </remarks>
+/// <remarks>This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops.</remarks>
 internal sealed partial class SiteService : IAsyncDisposable
 {
+    /// <summary>A follower never learns that an idle cluster has an identity, so it must not wait for long.</summary>
+    private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
+
     private readonly LocalSite _local;
+    private readonly SiteIdentity _identity;
     private readonly NodeOptions _options;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
@@ -54,14 +56,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         Client = new SiteClient(options, local.Time);
         Claims = new SiteClaims(local, Client, _stop.Token);
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log) { HasCopy = Claims.HasRejectedCopyOf };
-
-        // A new or restored site must get its id from the leader before it stamps a write, so writes of shared rows
-        // wait for _identityAssigned. FindNewIdentity returns null if no new id is needed, and they may pass at once.
-        if (FindNewIdentity() is null)
-        {
-            _identityAssigned.SetResult();
-        }
-
+        _identity = new SiteIdentity(local, options);
         _homes = new HomeManager(local, CaughtUpHeadOf);
         // Runs LeadAsync whenever this node is the leader.
         _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
@@ -87,6 +82,46 @@ internal sealed partial class SiteService : IAsyncDisposable
 
     /// <summary>Whether this node is the leader, and so runs the links.</summary>
     public bool IsLeader => _local.Consensus.LedTerm != 0;
+
+    /// <summary>
+    /// Whether this site may stamp writes. A stamp counts as replacing all earlier writes of its origin, so a site that
+    /// may have lost writes needs another origin first. After a restore that is a new id. After a restart of all nodes,
+    /// whose disks may have been rolled back, it is a spare origin.
+    /// </summary>
+    public bool HasIdentity => _identity.Assigned.IsCompleted && _origin.IsSafe();
+
+    /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
+    /// <returns>False when it was cancelled first.</returns>
+    public async Task<bool> WaitForIdentityAsync(CancellationToken cancellation)
+    {
+        if (!HasIdentity)
+        {
+            // Make the leader check the identity now, instead of at its next poll.
+            Wake();
+
+            // Decided completes once a leader has chosen between the usual origin and a spare one.
+            await Task.WhenAll(_identity.Assigned, _origin.Decided)
+                .WaitAsync(cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return HasIdentity;
+    }
+
+    /// <summary>
+    /// The position by which a home tells this cluster from a copy of its disks. The two differ only from the first
+    /// write after a start on, which chooses the origin.
+    /// </summary>
+    public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
+    {
+        if (!HasIdentity)
+        {
+            using var limit = new TimeLimit(_maxWaitForClaim, _local.Time, cancellation);
+            _ = await WaitForIdentityAsync(limit.Token);
+        }
+
+        return _local.Position;
+    }
 
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
     public void Wake()

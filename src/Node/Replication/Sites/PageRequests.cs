@@ -1,10 +1,10 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// Requests pages from the other site, and checks that the expected site has responded, with a plausible clock.
-/// <c>self</c> is this site's identity, <c>name</c> the other site's name, and <c>site</c> the local row about it.
-/// </content>
-internal sealed partial class SiteLink
+/// <summary>
+/// Requests a link's pages from the other site, and checks that the expected site has responded, with a plausible
+/// clock.
+/// </summary>
+internal sealed class PageRequests(string name, LocalSite local, SiteClient client, LinkStatus status)
 {
     /// <summary>
     /// The other site takes long to read a huge transaction, which looks like a timeout. So while attempts time out,
@@ -13,15 +13,11 @@ internal sealed partial class SiteLink
     private const int AttemptsPerLongTimeout = 5;
 
     private const int LongTimeoutFactor = 10;
-    private const int ClockOffsetSamples = 4;
 
     /// <summary>
     /// How long the other site may send nothing: the time for which it holds an idle request open, and a margin.
     /// </summary>
     private static readonly TimeSpan _idleTimeout = SiteClient.LongPollTime + TimeSpan.FromSeconds(4);
-
-    /// <summary>How far the other site's clock was ahead of this site's, in each of the last few responses.</summary>
-    private readonly Queue<TimeSpan> _clockOffsets = new();
 
     // Rises with each failure, so that the next attempt tries the site's next URL.
     private int _addressIndex;
@@ -29,15 +25,24 @@ internal sealed partial class SiteLink
     // How many attempts have timed out since the link last completed a step.
     private int _timeoutsSinceSuccess;
 
+    public void NoteSuccess() => _timeoutsSinceSuccess = 0;
+
+    /// <summary>The retry uses the site's next address, and after some timeouts it waits longer.</summary>
+    public void NoteFailure(Exception failed)
+    {
+        _addressIndex++;
+        _timeoutsSinceSuccess += failed is OperationCanceledException ? 1 : 0;
+    }
+
     /// <summary>Requests a page of a table copy or a comparison, which is short enough to be read at once.</summary>
-    private async Task<SitePage> GetCompletePageAsync(OwnSite self, SiteRow site, string query, CancellationToken stop)
+    public async Task<SitePage> GetCompletePageAsync(OwnSite self, SiteRow site, string query, CancellationToken stop)
     {
         using var body = new PageBody(maxBytes: int.MaxValue, local.Time);
         return await GetPageAsync(self, site, query, options: default, body, stop);
     }
 
     /// <summary>Requests a page, and returns its head and first changes. The rest is read from the body.</summary>
-    private async Task<SitePage> GetPageAsync(
+    public async Task<SitePage> GetPageAsync(
         OwnSite self,
         SiteRow site,
         string query,
@@ -54,7 +59,7 @@ internal sealed partial class SiteLink
         ThrowIfOtherCluster(site, page.Head);
         var ahead = TimeSpan.FromMicroseconds(page.Head.Clock - local.Now);
         // Record the response first, so that the link's status shows the clock offset even if the page is rejected.
-        RecordResponse(page.Head, ahead);
+        status.NoteResponse(page.Head, ahead);
         // The write with the later time wins a conflict, so a site whose clock is more than a minute ahead is rejected.
         return ahead <= IncomingChanges.MaxClockLead
             ? page
@@ -83,31 +88,5 @@ internal sealed partial class SiteLink
                     + $"run 'raftctl site remove {name}' and add it again; otherwise rename it"
             );
         }
-    }
-
-    /// <summary>Copies what the head reports into <c>State</c>, the link's status for operators and metrics.</summary>
-    private void RecordResponse(PageHead head, TimeSpan clockOffset)
-    {
-        // A slow response makes the remote clock look late, so the greatest of the last few offsets is reported.
-        _clockOffsets.Enqueue(clockOffset);
-        if (_clockOffsets.Count > ClockOffsetSamples)
-        {
-            _clockOffsets.Dequeue();
-        }
-
-        State = State with
-        {
-            LastResponseAt = local.Time.GetTimestamp(),
-            Version = head.Version,
-            ClockOffset = _clockOffsets.Max(),
-            // The revision of this site up to which the other site has applied the changes.
-            Confirmed = head.Confirmed,
-            AdvertisedTables = head.Tables,
-            // Time is the time of the other site's log, and Clock its wall clock. The log's time never runs backwards,
-            // so it stays ahead after a fast clock was corrected.
-            HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
-            // The size in bytes of the largest transaction that the other site's disks have space for.
-            MaxWeight = head.MaxWeight,
-        };
     }
 }

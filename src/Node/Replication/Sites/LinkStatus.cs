@@ -1,10 +1,13 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// The status of the link that replicates the site <c>name</c> into this cluster (<c>local</c>), and what it logs.
-/// </content>
-internal sealed partial class SiteLink
+/// <summary>Keeps the <see cref="LinkState"/> of the link to a site, and logs when it stalls and resumes.</summary>
+internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger log)
 {
+    private const int ClockOffsetSamples = 4;
+
+    /// <summary>How far the other site's clock was ahead of this site's, in each of the last few responses.</summary>
+    private readonly Queue<TimeSpan> _clockOffsets = new();
+
     /// <summary>
     /// The other site's newest revision at an earlier timestamp. Under constant writes a link never quite catches up.
     /// But once it has passed this revision, it has everything as of that timestamp, which bounds its lag.
@@ -16,15 +19,49 @@ internal sealed partial class SiteLink
     private (long Revision, long At) _catchUpTarget;
 
     /// <summary>The link's status. Safe to read from any thread.</summary>
-    public LinkState State { get; private set; } = LinkState.NotContacted(local.Time);
+    public LinkState State { get; private set; } = LinkState.NotContacted(time);
+
+    public void NoteCopying(string? table) => State = State with { Copying = table };
+
+    /// <summary>Null once the comparison has ended.</summary>
+    public void NoteComparing(ComparedRows? findings) => State = State with { Comparing = findings };
+
+    /// <summary>Tells the leader's other jobs that all tables are copied again.</summary>
+    public void NoteRestart() => State = State with { CaughtUpHead = null };
+
+    /// <summary>Publishes what a head reports.</summary>
+    public void NoteResponse(PageHead head, TimeSpan clockOffset)
+    {
+        // A slow response makes the remote clock look late, so the greatest of the last few offsets is reported.
+        _clockOffsets.Enqueue(clockOffset);
+        if (_clockOffsets.Count > ClockOffsetSamples)
+        {
+            _clockOffsets.Dequeue();
+        }
+
+        State = State with
+        {
+            LastResponseAt = time.GetTimestamp(),
+            Version = head.Version,
+            ClockOffset = _clockOffsets.Max(),
+            // The revision of this site up to which the other site has applied the changes.
+            Confirmed = head.Confirmed,
+            AdvertisedTables = head.Tables,
+            // Time is the time of the other site's log, and Clock its wall clock. The log's time never runs backwards,
+            // so it stays ahead after a fast clock was corrected.
+            HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
+            // The size in bytes of the largest transaction that the other site's disks have space for.
+            MaxWeight = head.MaxWeight,
+        };
+    }
 
     /// <summary>Publishes how far the link is, after it has applied a page.</summary>
     /// <param name="head">The page's head, which has the other site's state.</param>
     /// <param name="followed">The tables whose initial copy is complete, and whose changes the link applies.</param>
     /// <param name="tableToCopy">A table that still awaits its initial copy; null for none.</param>
-    private void UpdateState(PageHead head, List<LinkedTable> followed, string? tableToCopy)
+    public void NoteApplied(PageHead head, List<LinkedTable> followed, string? tableToCopy)
     {
-        var now = local.Time.GetTimestamp();
+        var now = time.GetTimestamp();
         // head.Revision is the other site's newest revision, and head.Next the first that this link has not applied.
         var revisionsBehind = head.Revision - head.Next + 1;
         var isAtNewest = revisionsBehind == 0;
@@ -40,8 +77,6 @@ internal sealed partial class SiteLink
             _catchUpTarget = (head.Revision, now);
         }
 
-        // With nothing left to do, the next request may wait at the other site for new changes.
-        _isCaughtUp = isAtNewest && tableToCopy is null;
         State = State with
         {
             Behind = revisionsBehind,
@@ -67,7 +102,7 @@ internal sealed partial class SiteLink
     /// Records why the link is stalled, or with null that it works again. It logs only when the reason changes, because
     /// every retry calls it.
     /// </summary>
-    private void ReportFault(LinkException? fault)
+    public void ReportFault(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)
         {
@@ -86,15 +121,4 @@ internal sealed partial class SiteLink
 
     [LoggerMessage(2302, LogLevel.Information, "the link to the site {Site} works")]
     private static partial void LogWorks(ILogger log, string site);
-
-    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
-    private static partial void LogCompares(ILogger log, string site, string why);
-
-    [LoggerMessage(
-        2320,
-        LogLevel.Warning,
-        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, "
-            + "and all shared tables are compared"
-    )]
-    private static partial void LogSetBack(ILogger log, string site);
 }

@@ -1,15 +1,23 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// The part of the link (which replicates the site <c>name</c> into this cluster, <c>local</c>) that schedules the
-/// comparisons of both sites' rows, one step between two pages of changes. <c>State</c> is the link's status.
-/// <para>
+/// <summary>When a link compares the rows of both sites.</summary>
+/// <param name="Period">How long after one comparison the next starts.</param>
+/// <param name="RequestedRound">The number of the last comparison that an operator has requested; 0 for none.</param>
+internal sealed record ComparisonSchedule(TimeSpan Period, Func<long> RequestedRound);
+
+/// <summary>Runs a link's comparisons of both sites' rows, one step between two pages of changes.</summary>
+/// <remarks>
 /// Each comparison has a number, its round. When site A starts round 5, B sees that number in the next page head from
-/// A, and runs round 5 in the other direction. <c>site</c>, the local row about the other site, has the last round that
-/// this site has started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>).
-/// </para>
-/// </content>
-internal sealed partial class SiteLink
+/// A, and runs round 5 in the other direction. The local row about the other site has the last round that this site has
+/// started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>).
+/// </remarks>
+internal sealed partial class ComparisonRounds(
+    LocalSite local,
+    ComparisonSchedule schedule,
+    PageRequests requests,
+    LinkStatus status,
+    ILogger log
+)
 {
     /// <summary>The comparison in progress; null for none.</summary>
     private SiteComparison? _comparison;
@@ -17,32 +25,33 @@ internal sealed partial class SiteLink
     /// <summary>The timestamp at which the last step ended, and how long it took.</summary>
     private (long Ended, TimeSpan Took) _lastComparisonStep;
 
-    /// <summary>How long after one comparison the next starts.</summary>
-    public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
-
-    /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
-    public Func<long> RequestedRound { get; init; } = static () => 0;
+    public bool IsRunning => _comparison is not null;
 
     /// <summary>Runs one step of a comparison, if one is due.</summary>
     /// <param name="head">The head of the page of changes that was just applied.</param>
     /// <param name="followed">The tables whose initial copy is complete. Only those are compared.</param>
-    /// <param name="stop">Cancels the step.</param>
-    private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
+    /// <returns>Whether it has started a round. Its first step follows the next page, which must not wait.</returns>
+    public async Task<bool> AdvanceAsync(
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        List<LinkedTable> followed,
+        CancellationToken stop
+    )
     {
-        var (self, site) = ReadSites();
         var lastResult = site.Compared ?? new ComparedRows(Round: 0);
         var round = CurrentRound(site, head, lastResult, followed);
         var isRoundFinished = round == lastResult.Round;
         if (isRoundFinished)
         {
-            return;
+            return false;
         }
 
         // What follows stores the row with the position at this page's end, and must never move the position back.
         var pageEnd = head.Next - 1;
         if (pageEnd < site.Position)
         {
-            return;
+            return false;
         }
 
         // The comparison reads the other site's rows as of this position. Mark identifies the transaction at it.
@@ -54,8 +63,9 @@ internal sealed partial class SiteLink
         var isNewRound = round > site.Round;
         if (isNewRound)
         {
-            await AnnounceRoundAsync(siteAtPageEnd, round, stop);
-            return;
+            // The heads of this site's pages then carry the round, so the other site compares too.
+            _ = await local.StoreRowAsync(siteAtPageEnd with { Round = round }, stop);
+            return true;
         }
 
         var comparison = ContinueOrCreateComparison(round, head);
@@ -63,15 +73,8 @@ internal sealed partial class SiteLink
         {
             await StepComparisonAsync(comparison, self, siteAtPageEnd, head, followed, stop);
         }
-    }
 
-    /// <summary>Stores a new round. The heads of this site's pages then carry it, so the other compares too.</summary>
-    private async Task AnnounceRoundAsync(SiteRow site, long round, CancellationToken stop)
-    {
-        _ = await local.StoreRowAsync(site with { Round = round }, stop);
-
-        // The first step follows the next page. A link that is caught up would long-poll for that page.
-        _isCaughtUp = false;
+        return false;
     }
 
     private SiteComparison ContinueOrCreateComparison(long round, PageHead head)
@@ -91,7 +94,7 @@ internal sealed partial class SiteLink
     /// initial copy, and until the link has applied the other site's changes up to that start.
     /// </summary>
     private bool IsLinkReadyFor(SiteComparison comparison, SiteRow site, PageHead head) =>
-        State.Copying is null && comparison.IsReady(site, head);
+        status.State.Copying is null && comparison.IsReady(site, head);
 
     /// <summary>Compares one page of rows, and publishes what was found so far.</summary>
     private async Task StepComparisonAsync(
@@ -109,17 +112,17 @@ internal sealed partial class SiteLink
             site,
             head,
             followed,
-            fetch: query => GetCompletePageAsync(self, site, query, stop),
+            fetch: query => requests.GetCompletePageAsync(self, site, query, stop),
             stop
         );
         _lastComparisonStep = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded)
         {
-            LogFindings(comparison.Findings);
+            LogFindings(site.Name, comparison.Findings);
             _comparison = null;
         }
 
-        State = State with { Comparing = _comparison?.Findings };
+        status.NoteComparing(_comparison?.Findings);
     }
 
     /// <summary>
@@ -129,10 +132,10 @@ internal sealed partial class SiteLink
     {
         // The absolute value, so that a clock which was set back does not postpone the next comparison.
         var sinceLastEnded = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
-        var isTimerDue = followed.Count > 0 && sinceLastEnded >= ComparisonPeriod;
+        var isTimerDue = followed.Count > 0 && sinceLastEnded >= schedule.Period;
         var roundOfTimer = isTimerDue ? lastResult.Round + 1 : 0;
         var startedRound = Math.Max(site.Round, head.Round);
-        return Math.Max(startedRound, Math.Max(RequestedRound(), roundOfTimer));
+        return Math.Max(startedRound, Math.Max(schedule.RequestedRound(), roundOfTimer));
     }
 
     /// <summary>
@@ -141,18 +144,18 @@ internal sealed partial class SiteLink
     private bool IsComparisonPausing() =>
         local.Time.GetElapsedTime(_lastComparisonStep.Ended) < _lastComparisonStep.Took;
 
-    private void LogFindings(ComparedRows found)
+    private void LogFindings(string site, ComparedRows found)
     {
         var stillDifferent = found.Left;
         if (found.Repaired + stillDifferent > 0)
         {
-            LogDiffered(log, site: name, found.Repaired, stillDifferent);
+            LogDiffered(log, site, found.Repaired, stillDifferent);
         }
 
         // Skipped counts the shared tables that were not compared, and lists the first few with their reasons.
         if (found.Skipped is { First: [var first, ..] } skipped)
         {
-            LogSkipped(log, site: name, skipped.Count, first.Table, first.Why);
+            LogSkipped(log, site, skipped.Count, first.Table, first.Why);
         }
     }
 

@@ -1,16 +1,11 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// The part of the link (which replicates the site <c>name</c> into this cluster) that reacts to what a page's head
-/// reveals, before any of the page's changes is applied. A site takes a new id when it is restored, or notices that it
-/// was rolled back. Its old revision numbers mean nothing under the new id, so the links to it then start over.
-/// <para>
-/// This site appears as <c>self</c> (its stored identity) and <c>local</c> (its store, and the means to write to it).
-/// The other site appears as <c>storedOther</c> (what is stored about it here) and <c>head.Site</c> (what it reports).
-/// <c>_cursor</c> is the link's position in memory, which may be ahead of the one in <c>storedOther</c>.
-/// </para>
-/// </content>
-internal sealed partial class SiteLink
+/// <summary>
+/// Reacts to what a page's head reveals, before a link applies any of the page's changes. A site takes a new id when it
+/// is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id, so the
+/// links to it then start over.
+/// </summary>
+internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
 {
     private readonly SiteRollbackDetector _localRollback = new(local);
 
@@ -23,12 +18,12 @@ internal sealed partial class SiteLink
     /// Whether it has written something. The link must then drop this page, and continue from the new state.
     /// </returns>
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
-    private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
+    public async Task<bool> HandleAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
-        // 1. This site was rolled back: the other has confirmed a transaction that no longer exists here.
+        // 1. This site was rolled back: the other knows of a transaction or a run that this history lacks.
         if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
         {
-            LogSetBack(log, name);
+            LogSetBack(log, storedOther.Name);
             return true;
         }
 
@@ -64,7 +59,7 @@ internal sealed partial class SiteLink
         }
 
         // 7. The other site was rolled back, and still has its id. With a new id, case 4 has restarted the link.
-        var hasLostRevisions = head.Revision < LastAppliedRevision;
+        var hasLostRevisions = head.Revision < cursor.LastApplied;
         if (hasLostRevisions || hasReusedRevision)
         {
             RewindCursorAndThrow();
@@ -77,7 +72,7 @@ internal sealed partial class SiteLink
     /// Whether the other site's last transaction before this page has another position than when the link read it. That
     /// site was then rolled back, and has written the same revision again.
     /// </summary>
-    private bool HasReusedRevision(PageHead head) => LinkPosition.Differ(_cursor.Mark, head.Before);
+    private bool HasReusedRevision(PageHead head) => LinkPosition.Differ(cursor.Mark, head.Before);
 
     /// <summary>
     /// Rejects the page of a site that was rolled back, and makes the retry start at the stored position.
@@ -90,8 +85,8 @@ internal sealed partial class SiteLink
     /// <exception cref="LinkException">Always.</exception>
     private void RewindCursorAndThrow()
     {
-        var lostRevision = LastAppliedRevision;
-        _cursor = default;
+        var lostRevision = cursor.LastApplied;
+        cursor.Rewind();
         throw new LinkException(
             LinkReason.OtherSite,
             $"it has lost its revision {lostRevision}: its folders were rolled back. "
@@ -154,14 +149,18 @@ internal sealed partial class SiteLink
     /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
     /// tables are then copied again.
     /// </summary>
-    private async Task RestartAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
+    public async Task RestartAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // With the same id, the cause is the compaction. A new site has no copied tables, and nothing to report.
         var hasSameId = head.Site.Id == storedOther.Id;
         var hasCopiedTables = !storedOther.Copied.IsEmpty;
         if (hasCopiedTables)
         {
-            LogCompares(log, name, hasSameId ? "has dropped changes that are missing here" : "was restored");
+            LogCompares(
+                log,
+                storedOther.Name,
+                hasSameId ? "has dropped changes that are missing here" : "was restored"
+            );
         }
 
         // If rows have TTLs, the compacted revisions may have changed one that has since expired there. No copy brings
@@ -171,13 +170,9 @@ internal sealed partial class SiteLink
             storedOther = storedOther with { GapTime = local.Now };
         }
 
-        _echoUntil = null;
+        cursor.RestartEcho();
+        status.NoteRestart();
 
-        // Tell the leader's other jobs, which read State, that the link is no longer caught up.
-        State = State with
-        {
-            CaughtUpHead = null,
-        };
         // Continue at the newest revision. With Copied empty, the next step copies every table again.
         var restarted = storedOther.WithId(head.Site.Id) with
         {
@@ -189,4 +184,15 @@ internal sealed partial class SiteLink
         };
         _ = await local.StoreRowAsync(restarted, stop);
     }
+
+    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
+    private static partial void LogCompares(ILogger log, string site, string why);
+
+    [LoggerMessage(
+        2320,
+        LogLevel.Warning,
+        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, "
+            + "and all shared tables are compared"
+    )]
+    private static partial void LogSetBack(ILogger log, string site);
 }

@@ -4,17 +4,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// The part of the link (which replicates another site into this cluster, <c>local</c>) that applies a page of that
-/// site's change log, and decides when the link's position is stored. The position is kept twice: <c>_cursor</c>, in
-/// memory, advances with every page, and the site's row only when that is worth a log entry. The other site is told the
-/// stored position, and retains its history from there on.
-/// <para>
+/// <summary>
+/// Applies a page of another site's change log, and decides when the link's position is stored. The cursor advances
+/// with every page, and the site's row only when that is worth a log entry. The other site is told the stored position,
+/// and retains its history from there on.
+/// </summary>
+/// <remarks>
 /// The changes are buffered in chunks, each of which becomes one log entry. Every such entry rewrites the site's row,
 /// on the condition that it is unchanged. So each write returns the row with its new revision, for the next write.
-/// </para>
-/// </content>
-internal sealed partial class SiteLink
+/// </remarks>
+internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
 {
     /// <summary>
     /// Once the other site has confirmed this many further revisions of this one, that is stored even if no changes
@@ -34,7 +33,7 @@ internal sealed partial class SiteLink
     /// <param name="deltas">Expands the page's deltas; null if it was requested with whole rows.</param>
     /// <param name="stop">Cancels the reads and writes.</param>
     /// <returns>How many transactions the page had.</returns>
-    private async Task<int> ApplyPageAsync(
+    public async Task<int> ApplyAsync(
         OwnSite self,
         SiteRow site,
         SitePage page,
@@ -47,6 +46,7 @@ internal sealed partial class SiteLink
         var head = page.Head;
         var incoming = new IncomingPage(local, self, followed, deltas);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
+        Invariant.Holds(!site.IsSuspended, "a suspended link applies no page");
         await incoming.AddAsync(page.Changes, stop);
         site = await BufferRemainingChangesAsync(site, incoming, body, stop);
 
@@ -56,7 +56,7 @@ internal sealed partial class SiteLink
 
         // Whether the link has passed revisions that did real work at the other site. head.Moved is false if this
         // page's revisions only store the positions of that site's own links.
-        var hasPassedWrites = _cursor.HasPassedWrites || head.Moved || head.IsAwaited;
+        var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
         var isPositionDue = head.IsAwaited || IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
 
@@ -69,7 +69,7 @@ internal sealed partial class SiteLink
             await StorePageAsync(site with { IdleSince = idleSince }, head, incoming, copied, stop);
         }
 
-        _cursor = _cursor with { Next = head.Next, HasPassedWrites = hasPassedWrites, Mark = head.Last };
+        cursor.Pass(head, hasPassedWrites);
         return incoming.TransactionCount;
     }
 
@@ -141,15 +141,11 @@ internal sealed partial class SiteLink
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // The cursor reads the site's row again after each store.
-        var lastStoredAt = _cursor.RowReadAt;
         // Sessions may wait for a third site's position, or for a revision that a restarted node could not judge.
         var helpsSessions =
             !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? [])
             || head.Next - site.Position > SharedRevision.MaxSkipped;
-        return (freesHistory || helpsSessions)
-            && sharesTables
-            && local.Time.GetElapsedTime(lastStoredAt) >= _minStoreInterval;
+        return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
     }
 
     /// <summary>A head's third sites count only once the link has reached the head's own revision.</summary>

@@ -1,62 +1,35 @@
-using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>
-/// Keeps this site's identity (<see cref="OwnSite"/>) up to date: its id after a restore, and its page format after an
-/// upgrade. The id is the origin with which the site stamps its writes. <c>_local</c> is this cluster.
-/// </content>
-internal sealed partial class SiteService
+/// <summary>
+/// Keeps this cluster's <see cref="OwnSite"/> up to date: its id after a restore, and its page format after an upgrade.
+/// </summary>
+/// <remarks>
+/// A site keeps its name and its lineage for good. Its id names one history of it, so a restore or a noticed rollback
+/// draws a new one. Its origin stamps its writes. That is the id, unless <see cref="SpareOrigin"/> has chosen another.
+/// </remarks>
+internal sealed class SiteIdentity
 {
-    /// <summary>A follower never learns that an idle cluster has an identity, so it must not wait for long.</summary>
-    private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
+    private readonly TaskCompletionSource _assigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly LocalSite _local;
+    private readonly NodeOptions _options;
 
-    /// <summary>Completes once this site has a valid id, or needs none. The constructor checks that first.</summary>
-    private readonly TaskCompletionSource _identityAssigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>
-    /// Whether this site may stamp writes. A stamp counts as replacing all earlier writes of its origin, so a site that
-    /// may have lost writes needs another origin first. After a restore that is a new id. After a restart of all nodes,
-    /// whose disks may have been rolled back, it is a spare origin, which <c>_origin</c> chooses.
-    /// </summary>
-    public bool HasIdentity => _identityAssigned.Task.IsCompleted && _origin.IsSafe();
-
-    /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
-    /// <returns>False when it was cancelled first.</returns>
-    public async Task<bool> WaitForIdentityAsync(CancellationToken cancellation)
+    public SiteIdentity(LocalSite local, NodeOptions options)
     {
-        if (!HasIdentity)
+        (_local, _options) = (local, options);
+        if (FindNewIdentity() is null)
         {
-            // Make the leader check the identity now, instead of at its next poll.
-            Wake();
-
-            // Decided completes once a leader has chosen between the usual origin and a spare one.
-            await Task.WhenAll(_identityAssigned.Task, _origin.Decided)
-                .WaitAsync(cancellation)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _assigned.SetResult();
         }
-
-        return HasIdentity;
     }
 
-    /// <summary>
-    /// The position by which a home tells this cluster from a copy of its disks. The two differ only from the first
-    /// write after a start on, which chooses the origin.
-    /// </summary>
-    public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
-    {
-        if (!HasIdentity)
-        {
-            using var limit = new TimeLimit(_maxWaitForClaim, _local.Time, cancellation);
-            _ = await WaitForIdentityAsync(limit.Token);
-        }
-
-        return _local.Position;
-    }
+    /// <summary>Completes once this site has a valid id, or needs none. Writes wait for that.</summary>
+    public Task Assigned => _assigned.Task;
 
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
-    private async Task EnsureIdentityAsync(CancellationToken leadershipEnded)
+    public async Task EnsureAsync(CancellationToken leadershipEnded)
     {
         try
         {
@@ -74,7 +47,7 @@ internal sealed partial class SiteService
             // writes need not wait for an id.
         }
 
-        _ = _identityAssigned.TrySetResult();
+        _ = _assigned.TrySetResult();
     }
 
     /// <summary>The transaction that gives a new or restored site its id; null if none is needed.</summary>
@@ -112,7 +85,7 @@ internal sealed partial class SiteService
     /// <summary>
     /// The transaction that records which page format this site accepts; null if its row is up to date.
     /// </summary>
-    private Transaction? FindNewFormat()
+    public Transaction? FindNewFormat()
     {
         using var rows = _local.Store.Read();
         if (OwnSite.Read(rows) is not { } self)
@@ -129,5 +102,5 @@ internal sealed partial class SiteService
     /// On a follower it changes nothing, because only the leader stores the identity.
     /// </summary>
     private OwnSite WithFormat(OwnSite self) =>
-        IsLeader ? self with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : self;
+        _local.Consensus.LedTerm != 0 ? self with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : self;
 }

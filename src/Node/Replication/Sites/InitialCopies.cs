@@ -1,0 +1,114 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// Decides when, and at which revision, a link gives tables their initial copy. Once that is complete, a table is
+/// followed: the link applies its changes. All revisions here are those of the other site.
+/// </summary>
+/// <remarks>
+/// Example: the link follows <c>orders</c> up to revision 100, and <c>items</c> was shared at revision 120. The link
+/// first applies the next page, which ends at 130. It then copies <c>items</c> as of 130, and follows both from 131 on.
+/// </remarks>
+internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequests requests, LinkStatus status)
+{
+    /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
+    private TableTransfer? _transfer;
+
+    /// <summary>The tables whose initial copy the site's row records as complete.</summary>
+    public static List<LinkedTable> FindFollowed(List<LinkedTable> tables, SiteRow site)
+    {
+        var completeCopies = site.Copied.ToHashSet();
+        return tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
+    }
+
+    /// <summary>The tables that are not followed yet, and can be copied now.</summary>
+    public List<LinkedTable> FindDue(List<LinkedTable> tables, List<LinkedTable> followed)
+    {
+        // A copy from before the table's last definition could find it missing, or defined otherwise. If no table is
+        // followed, the copy is made at the newest revision, which has all definitions.
+        var copiesAtNewest = followed.Count == 0;
+        return tables
+            .Except(followed)
+            .Where(table => copiesAtNewest || table.Advertised.Revision <= cursor.LastApplied)
+            .ToList();
+    }
+
+    /// <summary>Runs or resumes the initial copy of tables.</summary>
+    /// <param name="hasFollowedTables">Whether the link already follows other tables.</param>
+    /// <param name="head">The head of the other site's latest page, with its newest revision.</param>
+    /// <param name="problem">Why some other table can't be replicated; null for none.</param>
+    /// <returns>False if the other site has compacted the revision at which the followed tables are.</returns>
+    public async Task<bool> RunAsync(
+        OwnSite self,
+        SiteRow site,
+        List<LinkedTable> tables,
+        bool hasFollowedTables,
+        PageHead head,
+        LinkException? problem,
+        CancellationToken stop
+    )
+    {
+        // A copy at another revision than the followed tables have would split a transaction that writes both.
+        var revision = hasFollowedTables ? cursor.LastApplied : (long?)null;
+        var transfer =
+            FindResumableTransfer(site, tables, revision)
+            ?? await StartTransferAsync(site, tables, revision ?? head.Revision, stop);
+        Invariant.Holds(transfer.Revision == (revision ?? transfer.Revision), "followed tables are at one revision");
+        _transfer = transfer;
+        var requested = 0;
+        await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
+        _transfer = null;
+
+        // If any revision will do, the next step just copies at a newer one.
+        return !(transfer.IsRevisionCompacted && hasFollowedTables);
+
+        Task<SitePage> GetCopyPageAsync(string query)
+        {
+            status.NoteCopying(transfer.Table);
+
+            // The transfer requests page 2 while it applies page 1. So only request 3 proves that a page was applied.
+            if (++requested >= 3)
+            {
+                // What had stalled the link earlier has ended, and a long copy must not look stalled.
+                status.ReportFault(problem);
+            }
+
+            return requests.GetCompletePageAsync(self, site, query, stop);
+        }
+    }
+
+    /// <summary>
+    /// The interrupted copy, if it is of the same tables, the other site still has the same id, and its revision is the
+    /// required one (null for any). Otherwise null.
+    /// </summary>
+    private TableTransfer? FindResumableTransfer(SiteRow site, List<LinkedTable> tables, long? revision)
+    {
+        if (_transfer is not { } interrupted || !interrupted.Matches(site, tables))
+        {
+            return null;
+        }
+
+        return revision is null || revision == interrupted.Revision ? interrupted : null;
+    }
+
+    private async Task<TableTransfer> StartTransferAsync(
+        SiteRow site,
+        List<LinkedTable> tables,
+        long revision,
+        CancellationToken stop
+    )
+    {
+        // The other site copies this site's rows too, and expires each at the deadline that the log has for it. So the
+        // keep-alives that are only in this leader's memory must be written to the log now.
+        await EarlyExpiries.RenewKeptAliveAsync(local, tables, stop);
+
+        // The links to all other sites of a table may copy it at once. So with four sites, each of the three links gets
+        // a third of the memory budget.
+        var otherSites = Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1);
+
+        // The transfer stores these records in the site's row when it is complete, which makes the tables followed.
+        var copies = tables.ConvertAll(static table => table.CopyRecord);
+        return new TableTransfer(local, site.Id, revision, copies, links: otherSites);
+    }
+}
