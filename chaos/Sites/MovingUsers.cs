@@ -47,7 +47,7 @@ internal sealed class MovingUsers(string table, int sites, SendAsUser send)
     public async Task StepAsync(MovingUser user, Random chance)
     {
         var site = chance.Next(3) == 0 ? user.Site : chance.Next(sites);
-        if (chance.Next(3) > 0)
+        if (chance.Next(3) > 0 || user.OnlyReads)
         {
             await ReadAsync(user, site, chance.Next(2) == 0 ? "session" : "linearizable");
         }
@@ -133,6 +133,9 @@ internal sealed class MovingUsers(string table, int sites, SendAsUser send)
 /// <summary>One of the <see cref="MovingUsers"/>. She makes one request at a time.</summary>
 internal sealed record MovingUser(string Name)
 {
+    /// <summary>A post's token covers her earlier reads too, which would hide a read that adds nothing.</summary>
+    public bool OnlyReads { get; init; }
+
     public int Site { get; set; }
 
     public string? Session { get; set; }

@@ -8,7 +8,7 @@ internal sealed class SiteUsers
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
 
-    private readonly MovingUser[] _users = [new("ada"), new("ben"), new("cleo"), new("dan")];
+    private readonly MovingUser[] _users = [new("ada"), new("ben"), new("cleo"), new("dan") { OnlyReads = true }];
     private readonly IReadOnlyList<Site> _sites;
     private readonly MovingUsers _load;
 

@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Simulation.Sites;
 /// <summary>Runs the <see cref="MovingUsers"/> of <c>chaos</c> against simulated sites.</summary>
 internal sealed class SimulatedUsers
 {
-    private readonly MovingUser[] _users = [new("ada"), new("ben")];
+    private readonly MovingUser[] _users = [new("ada"), new("ben"), new("cleo") { OnlyReads = true }];
     private readonly LinkedSites _sites;
     private readonly MovingUsers _load;
 
