@@ -19,10 +19,10 @@ internal static class Durations
     /// <summary>Whether a unit was written.</summary>
     internal static bool HasUnit(string text) => text.AsSpan().TrimEnd("0123456789.").Length > 0;
 
-    /// <summary>Parses a timeout or TTL, up to the maximum of a timer.</summary>
+    /// <summary>Parses a time that raftctl itself waits for, up to the maximum of a timer.</summary>
     internal static TimeSpan Parse(ArgumentResult result) => Parse(result, _maxDuration);
 
-    /// <summary>Parses an age, which has no maximum.</summary>
+    /// <summary>Parses a time that the node counts, such as an age or a TTL. Any maximum is the node's.</summary>
     internal static TimeSpan ParseAge(ArgumentResult result) => Parse(result, TimeSpan.MaxValue);
 
     private static TimeSpan Parse(ArgumentResult result, TimeSpan maxDuration)

@@ -73,7 +73,7 @@ public static class ExitCodes
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
         (
             ReplicasDiffer,
-            "nodes at the same revision hold different data, replicas or sites differ, "
+            "nodes at the same revision hold different data, replicas, sites or indexes differ, "
                 + "or sites were not wholly compared"
         ),
         (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),

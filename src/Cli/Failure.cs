@@ -20,6 +20,7 @@ internal sealed record Failure(
         {
             EtcdException etcd => etcd.Failure,
             InputStoppedException stopped => new(ExitCodes.Interrupted, "interrupted", stopped.Message, Hint: null),
+            DeclinedException declined => new(ExitCodes.Interrupted, "declined", declined.Message, Hint: null),
             OperationCanceledException => new(
                 ExitCodes.Interrupted,
                 "interrupted",
@@ -163,6 +164,7 @@ internal sealed record Failure(
         {
             { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
                 + "'raftctl token set' changes a token's limits.",
+            { Code: "index-not-ready" } => "'raftctl index list' shows how far its build is.",
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
             { Code: "not-caught-up", Detail: { } detail }
                 when detail.Contains("at the site", StringComparison.Ordinal) =>

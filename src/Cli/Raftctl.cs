@@ -17,7 +17,8 @@ internal static class Raftctl
             ["version"] => ["--version"],
             _ => args,
         };
-        var parsed = Root(terminal).Parse(args, Grammar);
+        var completes = args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal);
+        var parsed = Root(terminal, completes).Parse(args, Grammar);
         // 'lock list' parses as acquiring a lock named "list". With no command to run, it means 'lock status'.
         if (LockCommand.MeansList(parsed))
         {
@@ -48,7 +49,7 @@ internal static class Raftctl
         return await parsed.InvokeAsync(configuration, cancellation);
     }
 
-    internal static RootCommand Root(Terminal terminal)
+    internal static RootCommand Root(Terminal terminal, bool completes = false)
     {
         var globals = new GlobalOptions();
         var root = new RootCommand("Runs and talks to a RaftCluster.")
@@ -75,6 +76,7 @@ internal static class Raftctl
             TxnCommand.Create(terminal, globals),
             TableCommand.Create(terminal, globals),
             RowCommand.Create(terminal, globals),
+            IndexCommand.Create(terminal, globals),
             LeaseCommand.Create(terminal, globals),
             LockCommand.Create(terminal, globals),
             ElectCommand.Create(terminal, globals),
@@ -107,6 +109,12 @@ internal static class Raftctl
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
         ExampleHelp.Extend(root, terminal);
+        // The help lists an argument's completions too, and must not ask a cluster for them.
+        if (completes)
+        {
+            new NameCompletion(terminal, globals).Extend(root);
+        }
+
         return root;
     }
 

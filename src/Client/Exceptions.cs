@@ -102,6 +102,15 @@ public sealed class FencedException : RaftClusterException
         : base(problem, endpoint) { }
 }
 
+/// <summary>Another row has the same values in a unique index. Nothing was changed.</summary>
+/// <param name="problem">The node's error response.</param>
+/// <param name="endpoint">The node.</param>
+public sealed class UniqueViolationException(Problem problem, Uri? endpoint) : RaftClusterException(problem, endpoint)
+{
+    /// <summary>The index's name.</summary>
+    public string Index => Problem!.Index ?? "";
+}
+
 /// <summary>Another owner holds the lock, and the wait has timed out. Nothing was changed.</summary>
 public sealed class LockHeldException : RaftClusterException
 {

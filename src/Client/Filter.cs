@@ -31,19 +31,40 @@ public enum Comparison
 /// <param name="Comparison">The comparison operator.</param>
 /// <param name="Value">
 /// The operand as text, which the node parses by the column's type. <c>null</c> means null, and text in double quotes
-/// is a JSON string, so use <see cref="Equal"/> for user input.
+/// is a JSON string, so use <see cref="Text"/> for user input.
 /// </param>
 public readonly record struct Filter(string Column, Comparison Comparison, string Value)
 {
     /// <summary>Creates a filter that matches a column equal to a string.</summary>
     /// <param name="column">The column's name.</param>
     /// <param name="value">The text.</param>
-    public static Filter Equal(string column, string value) =>
-        new(
-            column,
-            Comparison.Equal,
-            $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\""
-        );
+    public static Filter Equal(string column, string value) => Text(column, Comparison.Equal, value);
+
+    /// <summary>Creates a filter that matches a column equal to a Boolean.</summary>
+    /// <param name="column">The column's name.</param>
+    /// <param name="value">The Boolean.</param>
+    public static Filter Equal(string column, bool value) => new(column, Comparison.Equal, value ? "true" : "false");
+
+    /// <summary>Creates a filter that compares a column with a string, byte by byte.</summary>
+    /// <param name="column">The column's name.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="value">The text.</param>
+    public static Filter Text(string column, Comparison comparison, string value) =>
+        new(column, comparison, $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"");
+
+    /// <summary>Creates a filter that compares a column of times with a time.</summary>
+    /// <param name="column">The column's name. Any other column compares the time as text.</param>
+    /// <param name="comparison">The comparison operator.</param>
+    /// <param name="value">The time.</param>
+    public static Filter Time(string column, Comparison comparison, DateTimeOffset value) =>
+        new(column, comparison, value.UtcDateTime.ToString("O", CultureInfo.InvariantCulture));
+
+    /// <inheritdoc cref="Time(string, Comparison, DateTimeOffset)"/>
+    /// <exception cref="ArgumentException">The time is neither UTC nor local.</exception>
+    public static Filter Time(string column, Comparison comparison, DateTime value) =>
+        value.Kind is DateTimeKind.Unspecified
+            ? throw new ArgumentException("The time may mean any zone: make its Kind Utc or Local.", nameof(value))
+            : Time(column, comparison, new DateTimeOffset(value.ToUniversalTime()));
 
     /// <summary>Creates a filter that compares a column with a number.</summary>
     /// <param name="column">The column's name.</param>

@@ -61,6 +61,9 @@ public sealed record Problem
     /// <summary>With <c>rate-limited</c>: the limit that was reached, one of <see cref="LimitNames"/>.</summary>
     public string? Limit { get; init; }
 
+    /// <summary>With <c>unique-violation</c>: the index's name.</summary>
+    public string? Index { get; init; }
+
     /// <summary>For a held lock: its holder.</summary>
     public string? Holder { get; init; }
 

@@ -5,9 +5,7 @@ namespace RaftCluster.Client;
 /// <summary>Which rows to list: those with a prefix, those from a start up to an end, or all.</summary>
 public sealed record RangeQuery
 {
-    /// <summary>
-    /// Only keys that start with this prefix. Can't be combined with <see cref="Start"/> or <see cref="End"/>.
-    /// </summary>
+    /// <summary>Only keys that start with this prefix. <see cref="Start"/> and <see cref="End"/> narrow it.</summary>
     public string? Prefix { get; init; }
 
     /// <summary>The first key, inclusive.</summary>
@@ -16,13 +14,19 @@ public sealed record RangeQuery
     /// <summary>The last key, exclusive.</summary>
     public string? End { get; init; }
 
-    /// <summary>Filters that a row must all match. The node evaluates them.</summary>
+    /// <summary>
+    /// The index in whose order the rows come; null for the order of the keys. Filters that are equal on its leading
+    /// columns, and a range on the next one, limit what the node reads.
+    /// </summary>
+    public string? Index { get; init; }
+
+    /// <summary>Filters that a row must all match. Without an index, the node reads every row of the range.</summary>
     public ImmutableArray<Filter> Where { get; init; } = [];
 
     /// <summary>Leaves the values out.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether to list in descending key order.</summary>
+    /// <summary>Whether to list in descending order.</summary>
     public bool Descending { get; init; }
 
     /// <summary>
@@ -40,7 +44,22 @@ public sealed record RangeQuery
 
 /// <summary>One page of rows. All pages of a listing show the same revision.</summary>
 /// <param name="Revision">The revision they show.</param>
-/// <param name="Rows">The rows, in key order.</param>
+/// <param name="Rows">The rows, in the order of their keys or of the index.</param>
 /// <param name="Next">The continuation token for the next page; null after the last page.</param>
 /// <param name="Source">The node that responded.</param>
-public sealed record RangePage(long Revision, IReadOnlyList<Row> Rows, string? Next, Source Source);
+public sealed record RangePage(long Revision, IReadOnlyList<Row> Rows, string? Next, Source Source)
+{
+    /// <summary>How many rows the node read to find these; null if it did not say.</summary>
+    public long? Scanned { get; init; }
+}
+
+/// <summary>One page of rows that were read as <typeparamref name="T"/>.</summary>
+/// <param name="Revision">The revision they show, as all pages of their listing do.</param>
+/// <param name="Rows">The rows, in the order of their keys or of the index.</param>
+/// <param name="Next">The continuation token for the next page; null after the last page.</param>
+/// <param name="Source">The node that responded.</param>
+public sealed record RangePage<T>(long Revision, IReadOnlyList<Row<T>> Rows, string? Next, Source Source)
+{
+    /// <inheritdoc cref="RangePage.Scanned"/>
+    public long? Scanned { get; init; }
+}

@@ -51,9 +51,16 @@ public sealed record Row(
     /// <param name="type">
     /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
     /// </param>
-    /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
-    public T As<T>(JsonTypeInfo<T> type) =>
-        JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException($"The row '{Key}' is JSON null.");
+    /// <exception cref="JsonException">
+    /// The value is not valid JSON for the type, or the type spells all of its names in another way.
+    /// </exception>
+    public T As<T>(JsonTypeInfo<T> type)
+    {
+        var value =
+            JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException($"The row '{Key}' is JSON null.");
+        Spelling.Check(Value.Span, type);
+        return value;
+    }
 
     internal Row<T> Typed<T>(JsonTypeInfo<T> type) =>
         new(Key, As(type), Revision, Version, Created)

@@ -20,6 +20,8 @@ internal sealed partial class Prompt
 
     internal bool IsInteractive { get; init; }
 
+    internal bool IsTyped { get; init; }
+
     internal bool IsPiped { get; init; }
 
     /// <summary>RAFT_FENCE.</summary>
@@ -66,6 +68,7 @@ internal sealed partial class Prompt
             Time = Clock ?? Time,
             Signals = Signals,
             IsInteractive = IsInteractive,
+            IsTyped = IsTyped,
             IsPiped = IsPiped,
             Environment = name =>
                 name switch

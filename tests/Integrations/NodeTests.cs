@@ -34,6 +34,14 @@ public abstract class NodeTests : IAsyncLifetime
     /// <summary>Has the cluster be at the newest state version, as a new one is.</summary>
     protected void FinishUpgrade() => _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
 
+    /// <summary>Builds indexes until the result is disposed.</summary>
+    protected IAsyncDisposable BuildIndexes()
+    {
+        var builder = new RaftCluster.Node.Api.IndexBuilder(_node.Services);
+        builder.Start();
+        return builder;
+    }
+
     protected Task<PutResult> PutAsync(string key, string value, string? type = null) =>
         Client.PutAsync(key, System.Text.Encoding.UTF8.GetBytes(value), new() { ContentType = type }, Cancellation);
 }

@@ -53,52 +53,72 @@ internal static class AddCommand
                     var row = context.Parsed.GetValue(table) is { } other
                         ? RowAddress.In(other, name)
                         : RowAddress.Kv(name);
-                    var adding = row.Add(context.Parsed.GetRequiredValue(by), context.Parsed.GetValue(column));
-                    var options = write.From(context);
-                    TransactionResult result;
-                    try
-                    {
-                        result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
-                    }
-                    catch (RaftClusterException rejected)
-                        when (rejected.Code == "conflict" && context.Parsed.GetValue(table) is null)
-                    {
-                        // For a key of kv, a conflict usually means that its value is not a number.
-                        return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
-                            terminal,
-                            context.Json
-                        );
-                    }
-
-                    // With --durability leader, the transaction has not been evaluated yet, so there is no sum.
-                    if (result.Accepted)
-                    {
-                        return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
-                    }
-
-                    var sum = result.Of(adding);
-                    context.Outcome = Outcome.Applied;
-                    if (context.Json)
-                    {
-                        var line = new AddLine(
-                            name,
-                            RowText.Parsed(Encoding.UTF8.GetBytes(sum.Text)),
-                            sum.Revision,
-                            sum.Version,
-                            Replayed: result.Replayed ? true : null
-                        );
-                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
-                    }
-                    else
-                    {
-                        await terminal.Out.WriteLineAsync(sum.Text);
-                    }
-
-                    return ExitCodes.Ok;
+                    var amount = context.Parsed.GetRequiredValue(by);
+                    return await AddAsync(
+                        context,
+                        client,
+                        row,
+                        amount,
+                        context.Parsed.GetValue(column),
+                        write.From(context)
+                    );
                 }
             )
         );
         return command;
+    }
+
+    /// <summary>Adds in a transaction, and prints the sum.</summary>
+    internal static async Task<int> AddAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        RowAddress row,
+        decimal amount,
+        string? column,
+        WriteOptions options
+    )
+    {
+        var (terminal, name) = (context.Terminal, row.Key);
+        var adding = row.Add(amount, column);
+        TransactionResult result;
+        try
+        {
+            result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
+        }
+        catch (RaftClusterException rejected) when (rejected.Code == "conflict" && column is null)
+        {
+            // For a key of kv, a conflict usually means that its value is not a number.
+            return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
+                terminal,
+                context.Json
+            );
+        }
+
+        // With --durability leader, the transaction has not been evaluated yet, so there is no sum.
+        if (result.Accepted)
+        {
+            return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
+        }
+
+        var sum = result.Of(adding);
+        context.Outcome = Outcome.Applied;
+        if (context.Json)
+        {
+            var line = new AddLine(
+                name,
+                RowText.Parsed(Encoding.UTF8.GetBytes(sum.Text)),
+                sum.Revision,
+                sum.Version,
+                Replayed: result.Replayed ? true : null
+            );
+            await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
+        }
+        else
+        {
+            await terminal.Out.WriteLineAsync(sum.Text);
+        }
+
+        return ExitCodes.Ok;
     }
 
     /// <summary>

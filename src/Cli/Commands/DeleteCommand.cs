@@ -1,12 +1,14 @@
 using System.CommandLine;
-using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl delete</c>: removes one row, or all rows of a prefix at once.</summary>
+/// <summary><c>raftctl delete</c> and <c>row delete</c>: removes one row, or all rows of a prefix at once.</summary>
 internal static class DeleteCommand
 {
-    internal static Command Create(Terminal terminal, GlobalOptions globals)
+    /// <param name="terminal">The command's input and output.</param>
+    /// <param name="globals">The options that every command knows.</param>
+    /// <param name="table">The table's argument, for <c>row delete</c>; null for <c>kv</c>.</param>
+    internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string>? table = null)
     {
         var key = new Argument<string?>("key") { Description = "The row's key.", Arity = ArgumentArity.ZeroOrOne };
         var prefix = new Option<string?>("--prefix")
@@ -18,8 +20,15 @@ internal static class DeleteCommand
         {
             Description = "Removes every row: needed when the prefix is empty or left out.",
         };
-        var command = new Command("delete", "Removes a row, or all rows with a prefix.") { key, prefix, all };
+        var command = new Command("delete", "Removes a row, or all rows with a prefix.") { prefix, all };
+        if (table is not null)
+        {
+            command.Add(table);
+        }
+
+        command.Add(key);
         var write = new WriteOptionsOf(command);
+        var quorum = table is null ? null : new QuorumOptionsOf(command, writes: true, replaces: true);
         command.Validators.Add(result =>
         {
             // Exactly one of the two forms must be used.
@@ -42,43 +51,25 @@ internal static class DeleteCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) =>
-                    DeleteAsync(
-                        context,
-                        client,
-                        context.Parsed.GetValue(key),
-                        context.Parsed.GetValue(prefix) ?? "",
-                        write.From(context)
-                    )
+                async (context, client) =>
+                {
+                    var (parsed, cancellation) = (context.Parsed, context.Cancellation);
+                    var options = write.From(context);
+                    options = quorum?.ApplyTo(options, parsed) ?? options;
+                    var rows = table is null ? null : client.Table(parsed.GetRequiredValue(table));
+                    var one = parsed.GetValue(key);
+                    var many = one is null ? parsed.GetValue(prefix) ?? "" : null;
+                    var result = await (
+                        one is not null
+                            ? rows?.DeleteAsync(one, options, cancellation)
+                                ?? client.DeleteAsync(one, options, cancellation)
+                            : rows?.DeletePrefixAsync(many!, options, cancellation)
+                                ?? client.DeletePrefixAsync(many!, options, cancellation)
+                    );
+                    return await WriteReport.DeleteAsync(context, one, many, options, result);
+                }
             )
         );
         return command;
     }
-
-    /// <summary>
-    /// Deletes the row of the key, or without a key all rows of the prefix. It prints the result, and returns the exit
-    /// code.
-    /// </summary>
-    private static async Task<int> DeleteAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        string? key,
-        string prefix,
-        WriteOptions options
-    ) =>
-        key is not null
-            ? await WriteReport.DeleteAsync(
-                context,
-                key,
-                prefix: null,
-                options,
-                await client.DeleteAsync(key, options, context.Cancellation)
-            )
-            : await WriteReport.DeleteAsync(
-                context,
-                key: null,
-                prefix,
-                options,
-                await client.DeletePrefixAsync(prefix, options, context.Cancellation)
-            );
 }

@@ -22,8 +22,13 @@ internal static class GetCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) =>
-                    GetAsync(context, client, context.Parsed.GetRequiredValue(key), read.From(context.Parsed))
+                async (context, client) =>
+                    await GetAsync(
+                        context,
+                        client,
+                        context.Parsed.GetRequiredValue(key),
+                        await read.FromAsync(context, client)
+                    )
             )
         );
         return command;

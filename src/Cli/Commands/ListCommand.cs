@@ -17,14 +17,14 @@ internal static class ListCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) =>
+                async (context, client) =>
                 {
                     var query = range.From(context.Parsed);
-                    var options = read.From(context.Parsed);
+                    var options = await read.FromAsync(context, client);
                     // --count prints only the number of rows. asJson is false because the values of kv are bytes.
                     return range.Counts(context.Parsed)
-                        ? Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
-                        : Listing.ShowAsync(
+                        ? await Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
+                        : await Listing.ShowAsync(
                             context,
                             query,
                             pageQuery => client.ListAsync(pageQuery, options, context.Cancellation),

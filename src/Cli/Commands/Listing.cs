@@ -36,11 +36,13 @@ internal static class Listing
     /// <param name="query">The rows to list.</param>
     /// <param name="list">Lists them.</param>
     /// <param name="asJson">Whether their values are JSON, as a table's are, and not bytes.</param>
+    /// <param name="hasColumns">Finds out whether their table has columns; null if it has none.</param>
     internal static Task<int> ShowAsync(
         CommandContext context,
         RangeQuery query,
         Func<RangeQuery, IAsyncEnumerable<Row>> list,
-        bool asJson
+        bool asJson,
+        Func<Task<bool>>? hasColumns = null
     )
     {
         if (context.Json)
@@ -50,7 +52,7 @@ internal static class Listing
 
         if (context.Terminal.IsInteractive)
         {
-            return TableAsync(context, query, list, asJson);
+            return TableAsync(context, query, list, asJson, hasColumns);
         }
 
         return LinesAsync(context, query, list(query));
@@ -117,42 +119,53 @@ internal static class Listing
         CommandContext context,
         RangeQuery query,
         Func<RangeQuery, IAsyncEnumerable<Row>> list,
-        bool asJson
+        bool asJson,
+        Func<Task<bool>>? hasColumns
     )
     {
+        var splits = !query.KeysOnly && hasColumns is not null && await hasColumns();
         // One row more than shown tells whether there are more. Only a preview of each value is kept, to save memory.
         var rows = await list(query with { Limit = query.Limit ?? Screenful + 1 })
-            .Select(row =>
-                (Row: row with { Value = default }, Preview: RowText.Preview(row.Value, MaxPreviewLength, asJson))
-            )
+            .Select(row => (Row: row with { Value = default }, Cells: CellsOf(row)))
             .ToListAsync(context.Cancellation);
         var more = query.Limit is null && rows.Count > Screenful;
-        var shown = more ? Screenful : rows.Count;
-        var expires = rows.Take(shown).Any(static each => RowText.Expiry(each.Row).Length > 0);
-        // A leading '>' marks a column of numbers. A null leaves its column out, here and in the cells.
-        string?[] headings =
+        rows = more ? rows[..Screenful] : rows;
+
+        // A leading '>' marks a column of numbers.
+        List<(string Heading, Func<int, string> Cell)> columns =
         [
-            "key",
-            ">revision",
-            ">version",
-            expires ? "expires" : null,
-            query.KeysOnly ? null : "value",
+            ("key", at => RowText.Shortened(RowText.Escaped(rows[at].Row.Key), MaxKeyLength)),
         ];
-        var table = new ListOutput(context, "rows", [.. headings.OfType<string>()]);
-        foreach (var (row, preview) in rows.Take(shown))
+        if (!splits)
         {
-            string?[] cells =
-            [
-                RowText.Shortened(RowText.Escaped(row.Key), MaxKeyLength),
-                row.Revision.ToString(CultureInfo.InvariantCulture),
-                row.Version.ToString(CultureInfo.InvariantCulture),
-                expires ? RowText.Expiry(row) : null,
-                query.KeysOnly ? null : preview,
-            ];
-            table.Add([.. cells.OfType<string>()]);
+            columns.Add((">revision", at => Numbers.Format(rows[at].Row.Revision)));
+            columns.Add((">version", at => Numbers.Format(rows[at].Row.Version)));
         }
 
+        if (rows.Exists(static each => RowText.Expiry(each.Row).Length > 0))
+        {
+            columns.Add(("expires", at => RowText.Expiry(rows[at].Row)));
+        }
+
+        foreach (var name in rows.SelectMany(static each => each.Cells.Keys).Distinct())
+        {
+            var mark = rows.Exists(each => each.Cells.GetValueOrDefault(name).IsNumber) ? ">" : "";
+            columns.Add((mark + RowText.Printable(name), at => rows[at].Cells.GetValueOrDefault(name).Text ?? ""));
+        }
+
+        string[] headings = [.. columns.Select(static column => column.Heading)];
+        var lines = rows.Select((_, at) => columns.Select(column => column.Cell(at)).ToArray()).ToList();
+        var width = context.Terminal.Canvas.Profile.Width;
+        var shown = splits ? ColumnCells.CountFitting(headings, lines, width) : headings.Length;
+        var table = new ListOutput(context, "rows", headings[..shown]);
+        lines.ForEach(cells => table.Add(cells[..shown]));
         table.End();
+        if (shown < headings.Length)
+        {
+            var hidden = string.Join(", ", headings[shown..].Select(static heading => heading.TrimStart('>')));
+            await context.Terminal.Error.WriteLineAsync($"The terminal is too narrow for {hidden}; --json shows all.");
+        }
+
         if (more)
         {
             await context.Terminal.Error.WriteLineAsync(
@@ -161,5 +174,10 @@ internal static class Listing
         }
 
         return ExitCodes.Ok;
+
+        OrderedDictionary<string, (string Text, bool IsNumber)> CellsOf(Row row) =>
+            splits ? ColumnCells.Of(row, MaxPreviewLength)
+            : query.KeysOnly ? []
+            : new() { ["value"] = (RowText.Preview(row.Value, MaxPreviewLength, asJson), false) };
     }
 }

@@ -18,7 +18,7 @@ internal static class PutCommand
         {
             Description = "The row expires after this time, as 30s.",
             HelpName = "time",
-            CustomParser = result => Durations.Parse(result),
+            CustomParser = result => Durations.ParseAge(result),
         };
         var lease = new Option<long?>("--lease")
         {

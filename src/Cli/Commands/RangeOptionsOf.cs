@@ -24,7 +24,7 @@ internal sealed class RangeOptionsOf
     };
     private readonly Option<bool> _keys = new("--keys") { Description = "Only the keys." };
     private readonly Option<bool> _count = new("--count") { Description = "Only how many there are." };
-    private readonly Option<bool> _descending = new("--desc") { Description = "From the last key to the first." };
+    private readonly Option<bool> _descending = new("--desc") { Description = "From the last row to the first." };
 
     internal RangeOptionsOf(Command command)
     {
@@ -35,11 +35,6 @@ internal sealed class RangeOptionsOf
 
         command.Validators.Add(result =>
         {
-            if (result.Given(_prefix) is not null && (result.Given(_start) ?? result.Given(_end)) is not null)
-            {
-                result.AddError("--prefix and --start or --end exclude each other.");
-            }
-
             if (result.Given(_limit) is < 1)
             {
                 result.AddError("--limit is 1 or more.");

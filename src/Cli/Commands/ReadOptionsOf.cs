@@ -6,12 +6,6 @@ namespace RaftCluster.Cli;
 /// <summary>The options of every command that reads.</summary>
 internal sealed class ReadOptionsOf
 {
-    private readonly Option<long?> _revision = new("--rev")
-    {
-        Description = "Reads as of this revision.",
-        HelpName = "revision",
-    };
-
     private readonly Option<Consistency> _consistency = new("--consistency")
     {
         Description = "How fresh the response must be: linearizable, session, bounded (with --max-staleness) or local.",
@@ -31,22 +25,26 @@ internal sealed class ReadOptionsOf
         Description = "Fails if the node can't reach that level, rather than ask the leader or fewer replicas.",
     };
 
+    private readonly MomentOptionsOf _moment;
     private readonly Terminal _terminal;
     private bool _hasWarned;
 
     internal ReadOptionsOf(Command command, Terminal terminal)
     {
         _terminal = terminal;
-        command.Add(_revision);
+        _moment = new MomentOptionsOf(command);
         command.Add(_consistency);
         command.Add(_staleness);
         command.Add(_noFallback);
     }
 
-    internal ReadOptions From(ParseResult parsed) =>
+    internal async Task<ReadOptions> FromAsync(CommandContext context, RaftClusterClient client) =>
+        From(context.Parsed, await _moment.RevisionAsync(context, client));
+
+    private ReadOptions From(ParseResult parsed, long? revision) =>
         new()
         {
-            Revision = parsed.GetValue(_revision),
+            Revision = revision,
             // Without --consistency, pass null instead of the default that the help shows, so that the client's own
             // setting applies.
             Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,

@@ -42,12 +42,16 @@ internal static class WatchCommand
                 + "it ends, and standard error says where to continue."
         )
         {
-            from,
             table,
             prefix,
             op,
             limit,
         };
+        var start = new MomentOptionsOf(
+            command,
+            from,
+            new("--since") { Description = "After this time, as 2030-01-31T14:04:00+01:00." }
+        );
         command.Validators.Add(result =>
         {
             if (result.Given(from) is < 0)
@@ -69,13 +73,13 @@ internal static class WatchCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) =>
-                    FollowAsync(
+                async (context, client) =>
+                    await FollowAsync(
                         context,
                         client.Follow(
                             new FeedQuery
                             {
-                                From = context.Parsed.GetValue(from),
+                                From = await start.FirstRevisionAsync(context, client),
                                 Table = context.Parsed.GetValue(table),
                                 Prefix = context.Parsed.GetValue(prefix),
                                 Kinds = context.Parsed.GetValue(op) is { } text ? [.. Kinds(text)!] : [],

@@ -108,7 +108,7 @@ internal sealed class WriteOptionsOf
     internal bool IsForNew(ParseResult parsed) => parsed.GetResult(_ifNoneMatch) is not null;
 
     /// <summary>Returns the fence of the lock under which this process runs, if any.</summary>
-    private static ImmutableArray<Fence> AmbientFences(CommandContext context) =>
+    internal static ImmutableArray<Fence> AmbientFences(CommandContext context) =>
         context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
         {
             null or "" => [],

@@ -19,6 +19,7 @@ internal static class CompletionCommand
         {
             local IFS=$'\n' word="${COMP_WORDS[COMP_CWORD]}"
             COMPREPLY=($(compgen -W "$("${COMP_WORDS[0]}" "[suggest:$COMP_POINT]" "$COMP_LINE" 2>/dev/null)" -- "$word"))
+            if [[ $COMPREPLY == *: ]]; then compopt -o nospace 2>/dev/null; fi
         }
         complete -o default -F _raftctl raftctl
         """;
@@ -61,7 +62,7 @@ internal static class CompletionCommand
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish", "powershell");
         var command = new Command(
             "completion",
-            "Prints the script by which a shell completes raftctl's commands and options."
+            "Prints the script by which a shell completes commands, options, tables, columns and indexes."
         )
         {
             shell,

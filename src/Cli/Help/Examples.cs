@@ -45,7 +45,22 @@ internal static class Examples
             "raftctl table create kv --max-bytes 1073741824 --or-change",
             "raftctl table create carts --leaderless",
         ],
-        ["table get"] = ["raftctl table get users"],
+        ["table get"] = ["raftctl table get users", "raftctl table get users --at 2030-01-31T14:04:00+01:00"],
+        ["table add-column"] =
+        [
+            "raftctl table add-column users 'email:string?'",
+            "raftctl table add-column users credit:number=0",
+        ],
+        ["table drop-column"] = ["raftctl table drop-column users credit"],
+        ["index"] = ["raftctl index list orders"],
+        ["index create"] =
+        [
+            "raftctl index create users email email --unique",
+            "raftctl index create orders by-customer customer placed",
+        ],
+        ["index list"] = ["raftctl index list orders"],
+        ["index verify"] = ["raftctl index verify orders by-customer"],
+        ["index drop"] = ["raftctl index drop orders by-customer"],
         ["table list"] = ["raftctl table list"],
         ["table share"] =
         [
@@ -84,8 +99,12 @@ internal static class Examples
         ["row remove-element"] = ["raftctl row remove-element items tea tags sale"],
         ["row touch"] = ["raftctl row touch sessions 42 --ttl 30m"],
         ["row insert"] = ["raftctl row insert users '{\"name\":\"Bob\"}'"],
-        ["row delete"] = ["raftctl row delete users ada"],
-        ["row list"] = ["raftctl row list users --where logins:ge:1"],
+        ["row delete"] = ["raftctl row delete users ada", "raftctl row delete orders --prefix ada/"],
+        ["row list"] =
+        [
+            "raftctl row list users --where logins:ge:1",
+            "raftctl row list orders --index by-customer --where customer:eq:7 --desc",
+        ],
         ["lease"] = ["raftctl lease grant 30s"],
         ["lease grant"] =
         [

@@ -27,8 +27,9 @@ internal static class Overview
         (
             "Tables and changes",
             [
-                ("table", "Make, list, share and drop tables"),
+                ("table", "Make, change, list, share and drop tables"),
                 ("row", "Read and write the JSON rows of a table"),
+                ("index", "Make, list, verify and drop the indexes of a table"),
                 ("conflict", "Show and resolve conflicting versions of rows"),
                 ("watch", "Follow changes as they happen"),
                 ("subscription", "Deliver changes to consumers and webhooks"),
@@ -79,7 +80,6 @@ internal static class Overview
     ];
 
     private const string Ending = """
-
         Options:
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
           --token-file <file>     Your token (RAFT_TOKEN_FILE, or itself in RAFT_TOKEN)

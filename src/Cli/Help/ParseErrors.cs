@@ -21,6 +21,8 @@ internal static class ParseErrors
         ["read"] = "get",
         ["cat"] = "get",
         ["incr"] = "add",
+        ["show"] = "get",
+        ["describe"] = "get",
         ["follow"] = "watch",
         ["restore"] = "backup restore",
         ["snapshot"] = "backup save",
@@ -63,7 +65,8 @@ internal static class ParseErrors
                 var meantFor = IsBeforeCommandName(parsed, unknown)
                     ? (CommandResult)parsed.CommandResult.Parent!
                     : parsed.CommandResult;
-                yield return Unknown(meantFor, unknown);
+                // A mistyped option that was taken for an argument has left its own value over.
+                yield return Unknown(meantFor, OptionLikeArguments(parsed).FirstOrDefault().Word ?? unknown);
             }
         }
     }
@@ -161,6 +164,11 @@ internal static class ParseErrors
             return command.Options.Any(option => option.Name == "--prefix")
                 ? $"'{path}' does not accept '{word}'; --prefix {word} takes the keys with that prefix"
                 : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
+        }
+
+        if (word == "--table" && path is "raftctl get" or "raftctl put" or "raftctl delete" or "raftctl list")
+        {
+            return $"'{path}' is for the keys of kv; for a table, write 'raftctl row {command.Name} TABLE'";
         }
 
         var names = isOption

@@ -86,6 +86,8 @@ internal sealed record TableLine(
     bool? Replayed = null
 );
 
+internal sealed record IndexLine(string Name, string Result);
+
 internal sealed record LeaseLine(
     long Id,
     bool Found,
@@ -209,6 +211,9 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(AddLine))]
 [JsonSerializable(typeof(TableLine))]
 [JsonSerializable(typeof(TableDefinition))]
+[JsonSerializable(typeof(IndexInfo))]
+[JsonSerializable(typeof(IndexVerification))]
+[JsonSerializable(typeof(IndexLine))]
 [JsonSerializable(typeof(TableCopy))]
 [JsonSerializable(typeof(TablePlacement))]
 [JsonSerializable(typeof(RowHolders))]

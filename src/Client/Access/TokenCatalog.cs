@@ -8,7 +8,7 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>The permissions of a token. From monitor to admin, each role includes the ones before it.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<TokenRole>))]
+[JsonConverter(typeof(WordConverter<TokenRole>))]
 public enum TokenRole
 {
     /// <summary>View the status and metrics of nodes and of the cluster.</summary>

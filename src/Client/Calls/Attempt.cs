@@ -74,6 +74,9 @@ internal sealed record ResponseHeaders(
     /// <summary>How many other versions the row has, from concurrent writes that are not resolved yet.</summary>
     internal int Conflicts { get; init; }
 
+    /// <summary>The rows that the node read for a list.</summary>
+    internal long? Scanned { get; init; }
+
     /// <summary>What the response covers, if that is less than the requested level.</summary>
     internal string? Covers { get; init; }
 

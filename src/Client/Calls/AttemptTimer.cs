@@ -24,6 +24,9 @@ internal sealed class AttemptTimer : IDisposable
     /// <summary>How often a waiting attempt checks its node.</summary>
     internal static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>The <see cref="Reason"/> if a time limit has passed, and nothing shows a fault of the node.</summary>
+    internal const string TimedOut = "no response in time";
+
     /// <summary>The rate, in bytes per second, below which a buffered upload is considered lost.</summary>
     private const double MinUploadRate = 1024;
 
@@ -77,7 +80,7 @@ internal sealed class AttemptTimer : IDisposable
     internal long StartedAt { get; }
 
     /// <summary>Why the timer ended the attempt.</summary>
-    internal string Reason { get; private set; } = "no response in time";
+    internal string Reason { get; private set; } = TimedOut;
 
     /// <summary>Ends the attempt when its access token is replaced; null if the attempt continues then.</summary>
     internal TokenWatch? TokenWatch { get; }

@@ -97,6 +97,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>The maximum response size in bytes; null for no limit.</summary>
     internal int? MaxResponse { get; init; }
 
+    /// <summary>Whether a healthy node may take long, because it reads rows that it does not return.</summary>
+    internal bool MayScan { get; init; }
+
     internal bool IsWrite => Body is not null;
 
     internal CallKind Kind

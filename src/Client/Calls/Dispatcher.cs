@@ -86,7 +86,7 @@ internal sealed class Dispatcher(
     {
         var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var started = options.Time.GetTimestamp();
-        var failures = new Failures();
+        var failures = new Failures { MayBeScanning = call.MayScan };
         var pauses = 0;
 
         // Only some writes can be items of a batch, and a call that blocks its thread is always sent on its own.
@@ -328,9 +328,9 @@ internal sealed class Dispatcher(
         }
 
         // Buffers hide the first seconds of a long upload, and a retry on another node would have to cross the same
-        // link.
+        // link. A scan would start again there.
         var isLongUpload = call.Body is { Length: > TrackedContent.PartLength * 4 };
-        if (isLongUpload && timeout != Timeouts.Endless)
+        if ((isLongUpload || call.MayScan) && timeout != Timeouts.Endless)
         {
             return remaining;
         }
@@ -415,9 +415,12 @@ internal sealed class Dispatcher(
             };
         }
 
-        return problem.Code is RetryPolicy.FencedCode
-            ? new FencedException(problem, endpoint)
-            : new RaftClusterException(problem, endpoint);
+        return problem.Code switch
+        {
+            RetryPolicy.FencedCode => new FencedException(problem, endpoint),
+            RetryPolicy.UniqueCode => new UniqueViolationException(problem, endpoint),
+            _ => new RaftClusterException(problem, endpoint),
+        };
     }
 
     private static OutcomeUnknownException Unknown(Attempt attempt, Uri endpoint) =>

@@ -8,6 +8,9 @@ internal sealed class Failures
     private readonly Dictionary<Uri, Attempt> _last = [];
     private Uri? _lastEndpoint;
 
+    /// <summary>Whether the request itself may explain a timeout.</summary>
+    internal bool MayBeScanning { get; init; }
+
     /// <summary>Whether any attempt may have applied the write.</summary>
     internal bool MayBeApplied { get; private set; }
 
@@ -91,6 +94,12 @@ internal sealed class Failures
         if (_last.Values.Any(attempt => attempt is Attempt.Responded))
         {
             return "No node served it: ";
+        }
+
+        if (MayBeScanning && _last.Values.Any(attempt => attempt is Attempt.Lost { Reason: AttemptTimer.TimedOut }))
+        {
+            return "The filters gave no result in time. Without an index they read every row of their range, so add "
+                + "one, narrow the range, or allow more time. Tried ";
         }
 
         return _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException })

@@ -32,6 +32,8 @@ internal static class RetryPolicy
     /// <summary>The error code of a lock that another owner holds.</summary>
     internal const string HeldCode = "held";
 
+    internal const string UniqueCode = "unique-violation";
+
     /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
 
@@ -116,7 +118,12 @@ internal static class RetryPolicy
             HttpStatusCode.PreconditionFailed => problem?.Field is not "Raft-Resolve",
 
             // The state machine returns these codes only after it has checked the key.
-            HttpStatusCode.Conflict => problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
+            HttpStatusCode.Conflict => problem?.Code
+                is "conflict"
+                    or "lease-full"
+                    or HeldCode
+                    or "out-of-step"
+                    or UniqueCode,
             HttpStatusCode.NotFound when problem?.Code is "absent" or "lease-absent" => true,
 
             // Another client may have dropped the table after the first attempt, unless this call is that drop.
@@ -126,7 +133,7 @@ internal static class RetryPolicy
     }
 
     private static bool IsTableDrop(Call call) =>
-        call.Method == HttpMethod.Delete && !call.Target.Contains("/rows", StringComparison.Ordinal);
+        call.Method == HttpMethod.Delete && call.Target.Split('/') is [_, _, "tables", _];
 
     /// <summary>Whether the caller gets the response as a result, and not as an exception.</summary>
     private static bool IsResult(Attempt.Responded response) =>

@@ -238,12 +238,14 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             requests.Read($"{name}.list", target, options) with
             {
                 MaxResponse = maxResponseBytes,
+                MayScan = !query.Where.IsDefaultOrEmpty,
             },
             cancellation
         );
         var body = ListBody(response);
         var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
-        return (new RangePage(body.Revision, rows, body.Next, response.Headers.Source), response.Body.Length);
+        var page = new RangePage(body.Revision, rows, body.Next, response.Headers.Source);
+        return (page with { Scanned = response.Headers.Scanned }, response.Body.Length);
     }
 
     internal async Task<long> CountAsync(RangeQuery query, ReadOptions? options, CancellationToken cancellation)
@@ -251,7 +253,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         ArgumentNullException.ThrowIfNull(query);
         options ??= ReadOptions.Default;
         var target = RangeTarget.Count(path, query, options.Revision);
-        var response = await dispatcher.SendAsync(requests.Read($"{name}.count", target, options), cancellation);
+        var call = requests.Read($"{name}.count", target, options) with { MayScan = !query.Where.IsDefaultOrEmpty };
+        var response = await dispatcher.SendAsync(call, cancellation);
         return ListBody(response).Count ?? throw Requests.Malformed("a count");
     }
 

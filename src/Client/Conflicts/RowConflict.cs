@@ -46,7 +46,7 @@ public sealed record RowVersion(string Id, string? Site, DateTimeOffset Time, Js
 }
 
 /// <summary>The state of a row's version relative to its other versions.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<VersionState>))]
+[JsonConverter(typeof(WordConverter<VersionState>))]
 public enum VersionState
 {
     /// <summary>The row's only current version.</summary>

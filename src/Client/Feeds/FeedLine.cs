@@ -89,7 +89,10 @@ internal abstract record FeedLine
                 "update" => ChangeKind.Update,
                 "delete" => ChangeKind.Delete,
                 "snapshot" => ChangeKind.Snapshot,
-                _ => throw new FormatException($"no change is called '{kind}'"),
+                // A later release may have other words. What the change did to the row is in its two versions.
+                _ when change.GetProperty("after").ValueKind is JsonValueKind.Null => ChangeKind.Delete,
+                _ when change.GetProperty("before").ValueKind is JsonValueKind.Null => ChangeKind.Insert,
+                _ => ChangeKind.Update,
             },
             table,
             KeyText.Read(change),

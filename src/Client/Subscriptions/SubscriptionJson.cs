@@ -9,12 +9,12 @@ namespace RaftCluster.Client;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     Converters = [
         typeof(WireTime),
-        typeof(WireWord<ChangeKind>),
-        typeof(WireWord<SubscriptionOrder>),
-        typeof(WireWord<SubscriptionOrigin>),
-        typeof(WireWord<SubscriptionFailure>),
-        typeof(WireWord<WebhookFormat>),
-        typeof(WireWord<SubscriptionState>),
+        typeof(WordConverter<ChangeKind>),
+        typeof(WordConverter<SubscriptionOrder>),
+        typeof(WordConverter<SubscriptionOrigin>),
+        typeof(WordConverter<SubscriptionFailure>),
+        typeof(WordConverter<WebhookFormat>),
+        typeof(WordConverter<SubscriptionState>),
     ]
 )]
 [JsonSerializable(typeof(SubscriptionStatus))]
@@ -52,10 +52,6 @@ internal sealed partial class SubscriptionJson : JsonSerializerContext
             Json = json.GetRawText(),
         };
 }
-
-/// <summary>Serializes an enum value as a camel-case string.</summary>
-internal sealed class WireWord<T>() : JsonStringEnumConverter<T>(JsonNamingPolicy.CamelCase, allowIntegerValues: false)
-    where T : struct, Enum;
 
 /// <summary>The body of <c>settle</c>, and with the claim alone that of <c>extend</c>.</summary>
 /// <param name="Claim">The claim's id.</param>

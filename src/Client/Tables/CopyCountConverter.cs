@@ -17,7 +17,7 @@ public sealed class CopyCountConverter : JsonConverter<int?>
             {
                 "ALL" => LeaderlessOptions.All,
                 "MAJORITY" or "QUORUM" => null,
-                _ => throw new JsonException("A number of replicas, \"majority\" or \"all\" is expected."),
+                _ => WireWords.NumberOfLater(reader.GetString()!),
             };
 
     /// <inheritdoc/>
@@ -27,6 +27,10 @@ public sealed class CopyCountConverter : JsonConverter<int?>
         if (value == LeaderlessOptions.All)
         {
             writer.WriteStringValue("all");
+        }
+        else if (WireWords.Later(value.GetValueOrDefault()) is { } word)
+        {
+            writer.WriteStringValue(word);
         }
         else
         {

@@ -244,7 +244,7 @@ internal static class DefinitionMerge
             // build does not change it.
             var keepsExisting = name switch
             {
-                "type" => Is(found[name], "any"),
+                "type" or "format" => Is(found["type"], "any"),
                 "nullable" => found[name]?.GetValueKind() is JsonValueKind.True,
                 "default" => value is null || (isOlderBuild && found[name] is not null),
                 _ => false,

@@ -55,7 +55,7 @@ public sealed record LeaderlessOptions
 }
 
 /// <summary>How concurrent writes to a row are resolved, in a shared table or a table without a leader.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<ConflictRule>))]
+[JsonConverter(typeof(WordConverter<ConflictRule>))]
 public enum ConflictRule
 {
     /// <summary>The latest write wins, and the others are discarded.</summary>
@@ -131,7 +131,7 @@ public sealed record ComparedCopies(string Table, string Node, IReadOnlyList<Com
 public sealed record ComparedCopy(string Node, bool Whole, long Rows, long Fetched, long Sent);
 
 /// <summary>How concurrent writes to a column are merged.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<ColumnMerge>))]
+[JsonConverter(typeof(WordConverter<ColumnMerge>))]
 public enum ColumnMerge
 {
     /// <summary>The latest value wins.</summary>

@@ -59,7 +59,7 @@ public partial class TableCatalog
     ///         new Column("name", ColumnType.Text),
     ///         new Column("email", ColumnType.Text).OrNull(),
     ///         new Column("logins", ColumnType.Number).WithDefault("0"),
-    ///         new Column("since", ColumnType.Text).WithDefault("\"now\""),
+    ///         Column.Time("since").WithDefault("\"now\""),
     ///     ],
     /// });
     /// </code>
@@ -184,7 +184,7 @@ public partial class TableCatalog
         CancellationToken cancellation
     ) => ReplaceAsync(name, Json(definition), options, force ? "?force=true" : "", cancellation);
 
-    private async Task<DefineResult> ReplaceAsync(
+    private Task<DefineResult> ReplaceAsync(
         string name,
         ReadOnlyMemory<byte> definition,
         WriteOptions? options,
@@ -193,7 +193,7 @@ public partial class TableCatalog
     )
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
-        var response = await _dispatcher.SendAsync(
+        return ChangeAsync(
             _requests.Write(
                 "table.define",
                 HttpMethod.Put,
@@ -203,6 +203,12 @@ public partial class TableCatalog
             ),
             cancellation
         );
+    }
+
+    /// <summary>Sends a call that changes a definition.</summary>
+    private async Task<DefineResult> ChangeAsync(Call call, CancellationToken cancellation)
+    {
+        var response = await _dispatcher.SendAsync(call, cancellation);
         // Replayed means that this is the stored response to an earlier attempt. The ETag is the definition's revision.
         var replayed = response.Headers.Replayed;
         return response.Status switch
@@ -217,7 +223,10 @@ public partial class TableCatalog
         };
 
         DefineResult.Defined Defined(DefinedBody body) =>
-            new(response.Headers.ETag ?? body.Revision, Created: response.Status is HttpStatusCode.Created)
+            new(
+                response.Headers.ETag ?? body.Revision,
+                Created: response.Status is HttpStatusCode.Created && call.Name == "table.define"
+            )
             {
                 Replayed = replayed,
                 Kept = body.Kept ?? [],

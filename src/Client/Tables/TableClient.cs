@@ -9,17 +9,22 @@ public class TableClient
     protected TableClient()
     {
         Name = null!;
+        Indexes = null!;
         _rows = null!;
     }
 
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {
         Name = name;
+        Indexes = new IndexCatalog(name, dispatcher, requests);
         _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
     }
 
     /// <summary>The table's name.</summary>
     public virtual string Name { get; }
+
+    /// <summary>The table's indexes.</summary>
+    public virtual IndexCatalog Indexes { get; }
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">The row's key.</param>
@@ -152,7 +157,17 @@ public class TableClient
         CancellationToken cancellation = default
     ) => _rows.DeleteAsync(key, options, cancellation);
 
-    /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
+    /// <summary>Removes all rows with a key prefix, in one transaction.</summary>
+    /// <param name="prefix">The key prefix; empty for all rows.</param>
+    /// <param name="options">The durability and the fences.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<DeleteResult> DeletePrefixAsync(
+        string prefix,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.DeletePrefixAsync(prefix, options, cancellation);
+
+    /// <summary>Lists rows by key or by an index, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>

@@ -81,7 +81,7 @@ public sealed record TableDefinition : IJsonOnDeserialized
 }
 
 /// <summary>Where the keys of a table's rows come from.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<KeySource>))]
+[JsonConverter(typeof(WordConverter<KeySource>))]
 public enum KeySource
 {
     /// <summary>The caller gives them; an insert without one gets a UUID.</summary>
@@ -94,7 +94,7 @@ public enum KeySource
 }
 
 /// <summary>What a column holds.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<ColumnType>))]
+[JsonConverter(typeof(WordConverter<ColumnType>))]
 public enum ColumnType
 {
     /// <summary>A JSON string.</summary>

@@ -37,6 +37,13 @@ public class TableClient<T>
     /// <summary>The same rows as JSON.</summary>
     public virtual TableClient Rows { get; }
 
+    /// <inheritdoc cref="TableClient.Indexes"/>
+    public virtual IndexCatalog Indexes => Rows.Indexes;
+
+    /// <summary>Returns the address of a row, for the conditions and operations of a transaction.</summary>
+    /// <param name="key">The row's key.</param>
+    public virtual RowAddress this[string key] => Rows[key];
+
     /// <summary>Reads one row.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
@@ -186,7 +193,7 @@ public class TableClient<T>
         CancellationToken cancellation = default
     ) => Rows.DeleteAsync(key, options, cancellation);
 
-    /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
+    /// <summary>Lists rows by key or by an index, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select. <see cref="RangeQuery.KeysOnly"/> is not allowed.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
@@ -196,19 +203,54 @@ public class TableClient<T>
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
     {
-        ArgumentNullException.ThrowIfNull(query);
-        if (query.KeysOnly)
-        {
-            throw new ArgumentException(
-                "Without their values rows can't be read as a type: list the table's Rows.",
-                nameof(query)
-            );
-        }
-
-        await foreach (var row in Rows.ListAsync(query, options, cancellation))
+        await foreach (var row in Rows.ListAsync(WithValues(query), options, cancellation))
         {
             yield return row.Typed(_type);
         }
+    }
+
+    /// <inheritdoc cref="TableClient.ListPageAsync"/>
+    public virtual async Task<RangePage<T>> ListPageAsync(
+        RangeQuery query,
+        string? after = null,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
+    {
+        var page = await Rows.ListPageAsync(WithValues(query), after, options, cancellation);
+        return new(page.Revision, [.. page.Rows.Select(row => row.Typed(_type))], page.Next, page.Source)
+        {
+            Scanned = page.Scanned,
+        };
+    }
+
+    /// <inheritdoc cref="TableClient.CountAsync"/>
+    public virtual Task<long> CountAsync(
+        RangeQuery query,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.CountAsync(query, options, cancellation);
+
+    /// <summary>Creates the operation of a transaction that writes a complete row.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="value">The row's value.</param>
+    /// <param name="options">Only the time to live and the lease are used.</param>
+    public virtual Operation<WrittenRow> PutOperation(string key, T value, WriteOptions? options = null) =>
+        Rows[key].PutJson(value, _type, options);
+
+    /// <summary>Creates the operation of a transaction that reads a row. Its result is null if there is none.</summary>
+    /// <param name="key">The row's key.</param>
+    public virtual Operation<Row<T>?> GetOperation(string key) => Rows[key].Get().Select(row => row?.Typed(_type));
+
+    private static RangeQuery WithValues(RangeQuery query)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return query.KeysOnly
+            ? throw new ArgumentException(
+                "Without their values rows can't be read as a type: list the table's Rows.",
+                nameof(query)
+            )
+            : query;
     }
 
     private byte[] Json(T value) => JsonSerializer.SerializeToUtf8Bytes(value, _type);

@@ -17,9 +17,12 @@ public abstract class Operation
         _write = write;
     }
 
+    private protected Operation(Operation same)
+        : this(same._name, same._write) { }
+
     /// <summary>Reads up to 1,000 rows, including the effects of earlier operations in the transaction.</summary>
     /// <param name="table">Their table.</param>
-    /// <param name="query">The rows to read. <see cref="RangeQuery.Where"/> is not supported.</param>
+    /// <param name="query">The rows to read. Filters and indexes are not supported.</param>
     public static Operation<RangeResult> Range(string table, RangeQuery query)
     {
         var write = Writing(table, query);
@@ -54,7 +57,7 @@ public abstract class Operation
 
     /// <summary>Removes rows.</summary>
     /// <param name="table">Their table.</param>
-    /// <param name="query">The rows to delete, by prefix or by start and end.</param>
+    /// <param name="query">The rows to delete, by prefix, start and end.</param>
     /// <returns>An operation whose result is the number of deleted rows.</returns>
     public static Operation<long> DeleteRange(string table, RangeQuery query) =>
         new("deleteRange", Writing(table, query), static result => result.GetProperty("deleted").GetInt64());
@@ -72,8 +75,11 @@ public abstract class Operation
     {
         ArgumentException.ThrowIfNullOrEmpty(table);
         ArgumentNullException.ThrowIfNull(query);
-        return query.Where is { IsDefaultOrEmpty: false }
-            ? throw new ArgumentException("A transaction does not filter rows: leave Where empty.", nameof(query))
+        return query is { Where.IsDefaultOrEmpty: false } or { Index: not null }
+            ? throw new ArgumentException(
+                "A transaction does not filter rows: leave Where and Index empty.",
+                nameof(query)
+            )
             : writer =>
             {
                 writer.WriteString("table", table);
@@ -102,7 +108,14 @@ public sealed class Operation<TResult> : Operation
     internal Operation(string name, Action<Utf8JsonWriter> write, Func<JsonElement, TResult> read)
         : base(name, write) => _read = read;
 
+    private Operation(Operation same, Func<JsonElement, TResult> read)
+        : base(same) => _read = read;
+
     internal TResult Read(JsonElement result) => _read(result);
+
+    /// <summary>The same operation, with a converted result.</summary>
+    internal Operation<TOther> Select<TOther>(Func<TResult, TOther> convert) =>
+        new(this, result => convert(_read(result)));
 }
 
 /// <summary>A row that was written.</summary>

@@ -82,7 +82,7 @@ public readonly record struct RowAddress
     /// </summary>
     /// <param name="column">The column.</param>
     /// <param name="comparison">The comparison operator.</param>
-    /// <param name="value">The value to compare with: a string, a number, a Boolean or null.</param>
+    /// <param name="value">The value to compare with: a string, a number, a time, a Boolean or null.</param>
     public Condition Column(string column, Comparison comparison, JsonNode? value)
     {
         ArgumentException.ThrowIfNullOrEmpty(column);

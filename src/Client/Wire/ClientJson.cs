@@ -5,7 +5,8 @@ namespace RaftCluster.Client;
 /// <summary>How everything on the wire is read and written: without reflection.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    Converters = [typeof(IntegerConverter)]
 )]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(Problem))]
@@ -16,6 +17,10 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(RangeBody))]
 [JsonSerializable(typeof(TableDefinition))]
 [JsonSerializable(typeof(TablesBody))]
+[JsonSerializable(typeof(IndexDefinition))]
+[JsonSerializable(typeof(IndexInfo))]
+[JsonSerializable(typeof(IndexesBody))]
+[JsonSerializable(typeof(IndexVerification))]
 [JsonSerializable(typeof(TableCopies))]
 [JsonSerializable(typeof(TablePlacement))]
 [JsonSerializable(typeof(RowHolders))]

@@ -99,6 +99,7 @@ internal static class ResponseReader
             TimeLeft = Number(First(headers, "Raft-Ttl")) is { } left ? TimeSpan.FromMilliseconds(left) : null,
             Location = First(headers, "Location"),
             Copies = CopyCount.Read(First(headers, "Raft-Copies"), Number(First(headers, "Raft-Stand-Ins"))),
+            Scanned = Number(First(headers, "Raft-Scanned")),
             Covers = First(headers, "Raft-Covers"),
             Context = First(headers, "Raft-Context"),
             Conflicts = int.CreateSaturating(Number(First(headers, "Raft-Conflicts")) ?? 0),

@@ -19,7 +19,7 @@ internal static class ClientExamples
                 new Column("name", ColumnType.Text),
                 new Column("email", ColumnType.Text).OrNull(),
                 new Column("logins", ColumnType.Number).WithDefault("0"),
-                new Column("since", ColumnType.Text).WithDefault("\"now\""),
+                Column.Time("since").WithDefault("\"now\""),
             ],
         });
         #endregion

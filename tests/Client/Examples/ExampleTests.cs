@@ -70,6 +70,8 @@ public sealed partial class ExampleTests
         from member in XDocument
             .Load(Path.ChangeExtension(typeof(RaftClusterClient).Assembly.Location, ".xml"))
             .Descendants("member")
+        // The generator of regular expressions explains each pattern of src/Shared in such elements.
+        where !((string)member.Attribute("name")!).StartsWith("M:RaftCluster.Shared.", StringComparison.Ordinal)
         from code in member.Descendants("code")
         select ((string)member.Attribute("name")!, Flush(code.Value));
 

@@ -44,7 +44,7 @@ internal static class TokenCommand
         {
             Description = "The token expires after this time, as 8h. Default: never.",
             HelpName = "time",
-            CustomParser = result => Durations.Parse(result),
+            CustomParser = result => Durations.ParseAge(result),
         };
         var expires = new Option<DateTimeOffset?>("--expires")
         {
@@ -156,7 +156,7 @@ internal static class TokenCommand
                             continue;
                         }
 
-                        var role = token.Role.ToString().ToLower(CultureInfo.InvariantCulture);
+                        var role = WireWords.Of(token.Role);
                         List<string> rights =
                         [
                             token.On is { } rows ? RowText.Printable(string.Join(' ', rows)) : "all rows",

@@ -51,6 +51,5 @@ internal static class WhoAmICommand
     }
 
     private static string Describe(CallerRight right) =>
-        right.Role.ToString().ToLower(CultureInfo.InvariantCulture)
-        + (right.On is { } rows ? $" on {string.Join(' ', rows)}" : "");
+        WireWords.Of(right.Role) + (right.On is { } rows ? $" on {string.Join(' ', rows)}" : "");
 }

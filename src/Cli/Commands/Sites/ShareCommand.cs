@@ -333,7 +333,7 @@ internal static class ShareCommand
         [
             .. (table?.Columns ?? [])
                 .Where(static column => column.Merge is ColumnMerge.Sum or ColumnMerge.Set or ColumnMerge.Map)
-                .Select(static column => $"{column.Name} ({column.Merge.ToString()!.ToLowerInvariant()})"),
+                .Select(static column => $"{column.Name} ({WireWords.Of(column.Merge!.Value)})"),
         ];
 
     private static Task WarnLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
@@ -366,7 +366,14 @@ internal static class ShareCommand
         Func<TableDefinition, TableDefinition> change
     )
     {
-        var changed = await TableChange.ApplyAsync(client, table, change, new WriteOptions(), context.Cancellation);
+        var changed = await TableChange.ApplyAsync(
+            client,
+            table,
+            change,
+            new WriteOptions(),
+            review: null,
+            context.Cancellation
+        );
         return changed is DefineResult.Defined
             ? ExitCodes.Ok
             : context.Fail(

@@ -44,13 +44,13 @@ internal static class SubscriptionText
             letter.Event.Id,
             letter.At.UtcDateTime.ToString("yyyy-MM-ddTHH:mm:ssZ", CultureInfo.InvariantCulture),
             Number(letter.Attempts),
-            RowText.Escaped($"{Word(change.Kind)} {change.Table}/{key}"),
+            RowText.Escaped($"{WireWords.Of(change.Kind)} {change.Table}/{key}"),
             RowText.Escaped(letter.Why ?? ""),
         ];
     }
 
     internal static string Summary(SubscriptionStatus status) =>
-        $"{status.Name} is {Word(status.State)}: {status.Lag.Revisions} revisions behind, {status.Dead} dead letters";
+        $"{status.Name} is {WireWords.Of(status.State)}: {status.Lag.Revisions} revisions behind, {status.Dead} dead letters";
 
     /// <summary>
     /// The details of one subscription, as aligned lines of a name and a text. Lines without a text are left out.
@@ -94,13 +94,12 @@ internal static class SubscriptionText
     internal static string Time(double seconds) => Durations.Short(TimeSpan.FromSeconds(seconds));
 
     private static string StateOf(SubscriptionStatus status) =>
-        status is { State: SubscriptionState.Active, FailingSeconds: not null } ? "failing" : Word(status.State);
+        status is { State: SubscriptionState.Active, FailingSeconds: not null }
+            ? "failing"
+            : WireWords.Of(status.State);
 
     private static string RowsOf(SubscriptionDefinition definition) =>
         (definition.Table ?? "all tables") + (definition.Prefix is { Length: > 0 } prefix ? $", keys {prefix}…" : "");
-
-    private static string Word<T>(T value)
-        where T : struct, Enum => value.ToString().ToLower(CultureInfo.InvariantCulture);
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -92,7 +92,5 @@ internal static class ColumnText
         };
 
     private static string TypeNameOf(Column column) =>
-        column.Format is Column.TimeFormat ? "time"
-        : column.Type is ColumnType.Text ? "string"
-        : column.Type.ToString().ToLowerInvariant();
+        column.Format is Column.TimeFormat ? "time" : WireWords.Of(column.Type);
 }

@@ -13,22 +13,31 @@ internal static class RowChangeCommands
 {
     internal static Command Add(Terminal terminal, GlobalOptions globals)
     {
-        var column = new Argument<string>("column") { Description = "A column that is merged as a sum." };
+        var column = new Argument<string>("column")
+        {
+            Description = "A column of numbers; without a leader, one that is merged as a sum.",
+        };
         var by = new Argument<decimal>("by")
         {
             Description = "The amount, as 1 or -0.5.",
             CustomParser = AddCommand.Number,
         };
-        var command = new Command(
-            "add",
-            "Adds to a sum of a row without a leader, and prints the sum. It never sends the request twice."
-        );
+        var command = new Command("add", "Adds to a number of a row, and prints the sum. It never adds twice.");
         return Complete(
             terminal,
             globals,
             command,
             [column, by],
-            parsed => RowChange.Add(parsed.GetRequiredValue(column), parsed.GetValue(by))
+            parsed => RowChange.Add(parsed.GetRequiredValue(column), parsed.GetValue(by)),
+            withLeader: (context, client, row) =>
+                AddCommand.AddAsync(
+                    context,
+                    client,
+                    row,
+                    context.Parsed.GetValue(by),
+                    context.Parsed.GetRequiredValue(column),
+                    new WriteOptions { Fences = WriteOptionsOf.AmbientFences(context) }
+                )
         );
     }
 
@@ -106,14 +115,15 @@ internal static class RowChangeCommands
 
     /// <summary>
     /// Adds the arguments, options and action that all these commands share. A null <paramref name="change"/> only
-    /// resets the row's expiry.
+    /// resets the row's expiry. <paramref name="withLeader"/> does the same in a table with a leader.
     /// </summary>
     private static Command Complete(
         Terminal terminal,
         GlobalOptions globals,
         Command command,
         Argument[] arguments,
-        Func<ParseResult, RowChange>? change
+        Func<ParseResult, RowChange>? change,
+        Func<CommandContext, RaftClusterClient, RowAddress, Task<int>>? withLeader = null
     )
     {
         var table = RowCommand.TableName();
@@ -138,11 +148,34 @@ internal static class RowChangeCommands
                         new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
                         context.Parsed
                     );
-                    var result = await (
-                        change is null
-                            ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
-                            : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
-                    );
+                    PutResult result;
+                    try
+                    {
+                        result = await (
+                            change is null
+                                ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
+                                : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
+                        );
+                    }
+                    catch (RaftClusterException rejected)
+                        when (withLeader is not null
+                            && rejected.Problem is { Status: 400, Outcome: Outcome.NotApplied }
+                            && options is { TimeToLive: null, W: null, Sloppy: null }
+                        )
+                    {
+                        // The definition is read only now, so that a table without a leader never needs one.
+                        var local = new ReadOptions { Consistency = Consistency.Local };
+                        if (
+                            await client.Tables.GetAsync(rows.Name, local, context.Cancellation) is
+                            { Leaderless: not null }
+                        )
+                        {
+                            throw;
+                        }
+
+                        return await withLeader(context, client, rows[name]);
+                    }
+
                     // Only an applied "add" has a sum, which is printed. Any other result is reported like that of a
                     // put.
                     if (result is not PutResult.Written { Sums: [var sum] } written)

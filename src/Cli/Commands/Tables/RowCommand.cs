@@ -27,7 +27,7 @@ internal static class RowCommand
             RowChangeCommands.RemoveElement(terminal, globals),
             RowChangeCommands.Touch(terminal, globals),
             Insert(terminal, globals),
-            Delete(terminal, globals),
+            DeleteCommand.Create(terminal, globals, TableName()),
             List(terminal, globals),
         };
 
@@ -52,12 +52,8 @@ internal static class RowCommand
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(key);
-                    var found = await Rows(context, client, table)
-                        .GetAsync(
-                            name,
-                            quorum.ApplyTo(read.From(context.Parsed), context.Parsed),
-                            context.Cancellation
-                        );
+                    var options = quorum.ApplyTo(await read.FromAsync(context, client), context.Parsed);
+                    var found = await Rows(context, client, table).GetAsync(name, options, context.Cancellation);
                     var (row, source) = found;
                     if (context.Json)
                     {
@@ -75,12 +71,7 @@ internal static class RowCommand
                             name,
                             async otherKey =>
                                 (
-                                    await Rows(context, client, table)
-                                        .GetAsync(
-                                            otherKey,
-                                            quorum.ApplyTo(read.From(context.Parsed), context.Parsed),
-                                            context.Cancellation
-                                        )
+                                    await Rows(context, client, table).GetAsync(otherKey, options, context.Cancellation)
                                 ).Row
                                     is not null
                         );
@@ -221,29 +212,6 @@ internal static class RowCommand
         return command;
     }
 
-    private static Command Delete(Terminal terminal, GlobalOptions globals)
-    {
-        var table = TableName();
-        var key = Key();
-        var command = new Command("delete", "Removes a row.") { table, key };
-        var write = new WriteOptionsOf(command);
-        var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
-        command.SetAction(
-            CommandContext.ClientAction(
-                terminal,
-                globals,
-                async (context, client) =>
-                {
-                    var name = context.Parsed.GetRequiredValue(key);
-                    var options = quorum.ApplyTo(write.From(context), context.Parsed);
-                    var result = await Rows(context, client, table).DeleteAsync(name, options, context.Cancellation);
-                    return await WriteReport.DeleteAsync(context, name, prefix: null, options, result);
-                }
-            )
-        );
-        return command;
-    }
-
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
@@ -251,18 +219,25 @@ internal static class RowCommand
         {
             Description =
                 "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. "
-                + "With several filters, all must match.",
+                + "With several filters, all must match. Without an index, they read every row of the range.",
             HelpName = "filter",
             CustomParser = result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
             Arity = ArgumentArity.OneOrMore,
         };
+        var index = new Option<string?>("--index")
+        {
+            Description = "Lists the rows in the order of this index, whose columns the filters then narrow.",
+            HelpName = "name",
+        };
         var command = new Command(
             "list",
-            "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json."
+            "Lists rows: their columns on a terminal (or JSON, if the table has none), tab separated lines in a pipe, "
+                + "NDJSON with --json."
         )
         {
             table,
             where,
+            index,
         };
         var range = new RangeOptionsOf(command);
         var read = new ReadOptionsOf(command, terminal);
@@ -271,18 +246,24 @@ internal static class RowCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) =>
+                async (context, client) =>
                 {
-                    var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };
-                    var options = quorum.ApplyTo(read.From(context.Parsed), context.Parsed);
+                    var query = range.From(context.Parsed) with
+                    {
+                        Where = [.. context.Parsed.GetValue(where) ?? []],
+                        Index = context.Parsed.GetValue(index),
+                    };
+                    var options = quorum.ApplyTo(await read.FromAsync(context, client), context.Parsed);
                     var rows = Rows(context, client, table);
                     return range.Counts(context.Parsed)
-                        ? Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
-                        : Listing.ShowAsync(
+                        ? await Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
+                        : await Listing.ShowAsync(
                             context,
                             query,
                             pageQuery => rows.ListAsync(pageQuery, options, context.Cancellation),
-                            asJson: true
+                            asJson: true,
+                            hasColumns: () =>
+                                ColumnCells.HasColumnsAsync(client, rows.Name, options, context.Cancellation)
                         );
                 }
             )

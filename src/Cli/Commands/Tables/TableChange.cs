@@ -16,12 +16,14 @@ internal static class TableChange
     /// The write options. Their precondition is checked against the definition that was read, and each attempt gets a
     /// new idempotency key.
     /// </param>
+    /// <param name="review">Sees each definition that is about to be changed, and may throw.</param>
     /// <param name="cancellation">Cancels the call.</param>
     internal static async Task<DefineResult> ApplyAsync(
         RaftClusterClient client,
         string table,
         Func<TableDefinition, TableDefinition> change,
         WriteOptions options,
+        Func<TableDefinition?, Task>? review,
         CancellationToken cancellation
     )
     {
@@ -40,6 +42,7 @@ internal static class TableChange
                 return new DefineResult.Refused(revision);
             }
 
+            await (review?.Invoke(found) ?? Task.CompletedTask);
             var unchanged = options with
             {
                 When = revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,

@@ -7,12 +7,14 @@ namespace RaftCluster.Cli;
 internal static class TableCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new("table", "Makes, shows and drops tables.")
+        new("table", "Makes, changes, shows and drops tables.")
         {
             TableCreateCommand.Create(terminal, globals),
             Get(terminal, globals),
             TableListCommand.Create(terminal, globals),
             Drop(terminal, globals),
+            ColumnCommands.Add(terminal, globals),
+            ColumnCommands.Drop(terminal, globals),
             ReplicasCommand.Show(terminal, globals),
             ReplicasCommand.Compare(terminal, globals),
             PlacementCommand.Show(terminal, globals),
@@ -27,6 +29,7 @@ internal static class TableCommand
     {
         var name = Name();
         var command = new Command("get", "Shows a table's definition, as JSON.") { name };
+        var moment = new MomentOptionsOf(command);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -34,7 +37,10 @@ internal static class TableCommand
                 async (context, client) =>
                 {
                     var table = context.Parsed.GetRequiredValue(name);
-                    if (await client.Tables.GetAsync(table, cancellation: context.Cancellation) is not { } definition)
+                    var definition = await moment.RevisionAsync(context, client) is { } revision
+                        ? await client.Tables.GetAtAsync(table, revision, context.Cancellation)
+                        : await client.Tables.GetAsync(table, cancellation: context.Cancellation);
+                    if (definition is null)
                     {
                         return context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'");
                     }

@@ -75,8 +75,13 @@ internal sealed class TableCreateCommand
     private readonly Option<bool> _change = new("--or-change")
     {
         Description =
-            "Changes an existing table: only the specified parts change. "
+            "Changes an existing table. With --column, it drops the columns that are not named. "
             + "Nothing changes if existing rows do not fit.",
+    };
+
+    private readonly Option<bool> _yes = new("--yes")
+    {
+        Description = "Drops columns without the question that a terminal gets.",
     };
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -87,16 +92,16 @@ internal sealed class TableCreateCommand
         var command = new Command(
             "create",
             "Makes a table.\n\n"
-                + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. "
+                + "Types: string, number, boolean, time, object, array, any. A default is JSON or plain text. "
                 + "The leader replaces 'now' by the time of\n"
                 + "the write, and 'uuid' by a new UUID.\n\n"
                 + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c "
-                + "since:string=now\n\n"
-                + "With --or-change only the specified parts change: "
+                + "since:time=now\n\n"
+                + "With --or-change, each option replaces its part: "
                 + "'--max-rows none --or-change' removes the quota and keeps the\n"
-                + "columns. --column must list all columns, and --definition the whole definition. "
-                + "You can safely repeat\n"
-                + "the command. kv always exists, and can only have a quota."
+                + "columns. --column and --definition drop the columns that they omit; "
+                + "'table add-column' keeps them. You can safely\n"
+                + "repeat the command. kv always exists, and can only have a quota."
         )
         {
             _name,
@@ -108,6 +113,7 @@ internal sealed class TableCreateCommand
             _conflicts,
             _definition,
             _change,
+            _yes,
         };
 
         // This adds the options that all writes have, such as --if-match and --if-none-match.
@@ -147,6 +153,20 @@ internal sealed class TableCreateCommand
         if (context.Parsed.GetValue(_definition) is { } argument)
         {
             var json = await ReadDefinitionAsync(context, argument);
+            if (
+                Asks(context)
+                && options.When != Precondition.Absent
+                && JsonNode.Parse(json)!["columns"] is JsonArray columns
+            )
+            {
+                await DroppedColumns.ReviewAsync(
+                    context,
+                    await client.Tables.GetAsync(table, cancellation: context.Cancellation),
+                    columns.OfType<JsonObject>().Select(static column => column["name"]?.ToString()),
+                    asks: true
+                );
+            }
+
             if (await RemovesSitesAsync(client, table, json, options.When, context.Cancellation))
             {
                 var unshared = JsonNode.Parse(json)!.AsObject();
@@ -220,7 +240,12 @@ internal sealed class TableCreateCommand
             return ApplyOptions(context.Parsed, found);
         }
 
-        var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
+        Task ReviewAsync(TableDefinition? found) =>
+            context.Parsed.GetValue(_columns) is { Length: > 0 } kept
+                ? DroppedColumns.ReviewAsync(context, found, kept.Select(static column => column.Name), Asks(context))
+                : Task.CompletedTask;
+
+        var changed = await TableChange.ApplyAsync(client, table, Change, options, ReviewAsync, context.Cancellation);
         if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
@@ -231,6 +256,8 @@ internal sealed class TableCreateCommand
 
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
     }
+
+    private bool Asks(CommandContext context) => DroppedColumns.CanAsk(context) && !context.Parsed.GetValue(_yes);
 
     /// <summary>Returns a definition with the parts replaced that the command line specifies.</summary>
     private TableDefinition ApplyOptions(ParseResult parsed, TableDefinition found) =>

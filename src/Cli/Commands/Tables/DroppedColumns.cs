@@ -1,0 +1,43 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Names the columns that a new definition omits, and lets a person stop it.</summary>
+internal static class DroppedColumns
+{
+    internal static bool CanAsk(CommandContext context) =>
+        context.Terminal is { IsTyped: true, IsInteractive: true } && !context.Json;
+
+    /// <exception cref="DeclinedException">The person did not agree.</exception>
+    internal static async Task ReviewAsync(
+        CommandContext context,
+        TableDefinition? found,
+        IEnumerable<string?> kept,
+        bool asks
+    )
+    {
+        var dropped = string.Join(", ", (found?.Columns ?? []).Select(static column => column.Name).Except(kept));
+        if (dropped.Length == 0)
+        {
+            return;
+        }
+
+        var error = context.Terminal.Error;
+        await error.WriteLineAsync(
+            $"raftctl: this drops the columns that it does not name: {RowText.Printable(dropped)}. "
+                + "'raftctl table add-column' adds one and keeps the others."
+        );
+        if (asks)
+        {
+            await error.WriteAsync("Drop them? [y/N] ");
+            using var input = new StreamReader(context.Terminal.In, leaveOpen: true);
+            if ((await input.ReadLineAsync(context.Cancellation))?.Trim().ToUpperInvariant() is not ("Y" or "YES"))
+            {
+                throw new DeclinedException();
+            }
+        }
+    }
+}
+
+/// <summary>A person has answered a question with no.</summary>
+internal sealed class DeclinedException() : Exception("nothing changed");

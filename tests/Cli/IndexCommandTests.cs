@@ -1,0 +1,78 @@
+using RaftCluster.Cli;
+using RaftCluster.Node.Api;
+using RaftCluster.Tests.Node.Http;
+
+namespace RaftCluster.Tests.Cli;
+
+/// <summary>Indexes and single columns at a prompt, on a node.</summary>
+public sealed class IndexCommandTests : IAsyncLifetime
+{
+    private TestNode _node = null!;
+    private IndexBuilder _builder = null!;
+    private Prompt _prompt = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _node = await TestNode.LeaderAsync();
+        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
+        _builder = new IndexBuilder(_node.Services);
+        _builder.Start();
+        _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Clock = TimeProvider.System };
+        await RunAsync("table create users -c name:string -c logins:number=0");
+        await RunAsync("""row put users a/1 {"name":"Zoe"}""");
+        await RunAsync("""row put users a/2 {"name":"Ada","logins":17}""");
+        await RunAsync("""row put users b/1 {"name":"Ada"}""");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _builder.DisposeAsync();
+        await _node.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Index_is_made_listed_read_verified_and_dropped()
+    {
+        Assert.Equal("ready, 3 rows", await RunAsync("index create users by-name name logins"));
+
+        Assert.Matches(@"^by-name\tready\t3\t\d+\t-\tname logins$", await RunAsync("index list users"));
+        Assert.Equal("b/1\na/2\na/1", await RunAsync("row list users --index by-name --keys"));
+        Assert.StartsWith("right; 3 rows", await RunAsync("index verify users by-name"), StringComparison.Ordinal);
+        await RunAsync("table drop-column users name", ExitCodes.Rejected);
+        await RunAsync("index drop users by-name");
+        await RunAsync("index drop users by-name", ExitCodes.NotFound);
+        await RunAsync("row list users --index by-name", ExitCodes.NotFound);
+    }
+
+    [Fact]
+    public async Task Unique_index_names_duplicates_and_is_built_once_they_are_gone()
+    {
+        await RunAsync("index create users name name --unique", ExitCodes.Rejected);
+        Assert.Contains("'a/2' and 'b/1'", _prompt.Error, StringComparison.Ordinal);
+
+        await RunAsync("row delete users b/1");
+        await RunAsync("index create users name name --unique");
+        await RunAsync("""row put users c {"name":"Ada"}""", ExitCodes.Rejected);
+    }
+
+    [Fact]
+    public async Task One_column_is_added_or_dropped_and_the_others_stay()
+    {
+        await RunAsync("table add-column users seen:time?");
+        await RunAsync("table drop-column users logins");
+        await RunAsync("table drop-column users logins", ExitCodes.NotFound);
+
+        Assert.EndsWith("name:string seen:time?", await RunAsync("table list"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Start_narrows_a_prefix() =>
+        Assert.Equal("a/2", await RunAsync("row list users --prefix a/ --start a/2 --keys"));
+
+    private async Task<string> RunAsync(string line, int exitCode = ExitCodes.Ok)
+    {
+        var code = await _prompt.RunAsync([.. line.Split(' '), "--timeout", "4m"]);
+        Assert.True(code == exitCode, $"{line}: {code} {_prompt.Error}");
+        return _prompt.Out.Trim();
+    }
+}

@@ -1,0 +1,139 @@
+using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Http;
+
+namespace RaftCluster.Tests.Cli;
+
+/// <summary>A table with columns at a prompt, on a node.</summary>
+public sealed class TablePromptTests : IAsyncLifetime
+{
+    private TestNode _node = null!;
+    private Prompt _prompt = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _node = await TestNode.LeaderAsync();
+        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
+        _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Clock = TimeProvider.System };
+        await RunAsync("table create users -c name:string -c logins:number=0");
+        await RunAsync("""row put users a/1 {"name":"Zoe"}""");
+        await RunAsync("""row put users a/2 {"name":"Ada","logins":17}""");
+        await RunAsync("""row put users b/1 {"name":"Ada"}""");
+    }
+
+    public ValueTask DisposeAsync() => _node.DisposeAsync();
+
+    [Theory]
+    [InlineData("n\n", "", ExitCodes.Interrupted)]
+    [InlineData("", "", ExitCodes.Interrupted)]
+    [InlineData("y\n", "", ExitCodes.Ok)]
+    [InlineData("", " --yes", ExitCodes.Ok)]
+    public async Task Change_that_drops_a_column_asks_on_a_terminal(string typed, string option, int exitCode)
+    {
+        _prompt = Terminal(typed);
+
+        await RunAsync("table create users -c name:string --or-change" + option, exitCode);
+
+        Assert.Contains("does not name: logins.", _prompt.Error, StringComparison.Ordinal);
+        var row = await RunAsync("row get users a/2");
+        Assert.Equal(exitCode != ExitCodes.Ok, row.Contains("logins", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Script_is_told_what_it_drops_and_is_not_asked()
+    {
+        await RunAsync("table create users -c name:string --or-change");
+
+        Assert.Contains("does not name: logins.", _prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("""{"name":"Ada"}""", await RunAsync("row get users a/2"));
+    }
+
+    [Fact]
+    public async Task Terminal_gets_a_column_for_each_column_and_a_pipe_gets_json()
+    {
+        Assert.EndsWith(
+            "\t1\t{\"name\":\"Ada\",\"logins\":0}",
+            await RunAsync("row list users"),
+            StringComparison.Ordinal
+        );
+        _prompt = Terminal("");
+
+        await RunAsync("row list users");
+
+        Assert.Matches(@"key\W+name\W+logins", _prompt.Lines[1]);
+        Assert.Matches(@"a/2\W+Ada\W+17", _prompt.Lines[4]);
+    }
+
+    [Fact]
+    public async Task Columns_that_do_not_fit_the_terminal_are_named()
+    {
+        await RunAsync(
+            "table create wide " + string.Join(' ', Enumerable.Range(0, 60).Select(at => $"-c column{at}:number=0"))
+        );
+        await RunAsync("row put wide a {}");
+        _prompt = Terminal("");
+
+        Assert.Contains("column1", await RunAsync("row list wide"), StringComparison.Ordinal);
+        Assert.Contains("column59; --json shows all", _prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Rows_with_a_leader_are_added_to_and_deleted_by_prefix()
+    {
+        Assert.Equal("20", await RunAsync("row add users a/2 logins 3"));
+        await RunAsync("row delete users --prefix a/");
+
+        Assert.Equal("b/1", await RunAsync("row list users --keys"));
+    }
+
+    [Fact]
+    public async Task Dropped_table_is_read_as_it_was_at_a_time()
+    {
+        await using var node = await FakeNode.StartAsync();
+        _ = node.On("GET", "/v1/tables?at=2030-01-31T13:04:00.0000000Z", 200, """{"revision":41,"items":[]}""")
+            .On("GET", "/v1/tables/old?rev=41", 200, """{"maxRows":7}""")
+            .On("GET", "/v1/tables/old/rows/a?rev=41", 200, """{"n":1}""", ("ETag", "\"3\""), ("Raft-Version", "1"));
+        _prompt = new Prompt { Endpoints = node.Url, Clock = TimeProvider.System };
+        const string At = " --at 2030-01-31T14:04:00+01:00";
+
+        Assert.Contains("\"maxRows\":7", await RunAsync("table get old" + At), StringComparison.Ordinal);
+        Assert.Equal("""{"n":1}""", await RunAsync("row get old a" + At));
+    }
+
+    [Fact]
+    public async Task Key_lives_longer_than_a_timer_can_count()
+    {
+        await RunAsync("put session ada --ttl 30d");
+
+        Assert.NotNull((await _node.GetAsync("/v1/kv/session"))["Raft-Ttl"]);
+    }
+
+    [Theory]
+    [InlineData("row list us", "users")]
+    [InlineData("table get ", "users")]
+    [InlineData("row list users --where na", "name:")]
+    [InlineData("table drop-column users lo", "logins")]
+    [InlineData("watch --table u", "users")]
+    public async Task Names_are_completed(string typed, string word)
+    {
+        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync($"[suggest:{typed.Length}]", typed));
+
+        Assert.Contains(word, _prompt.Lines);
+    }
+
+    private Prompt Terminal(string typed) =>
+        new()
+        {
+            Endpoints = _prompt.Endpoints,
+            Clock = TimeProvider.System,
+            IsInteractive = true,
+            IsTyped = true,
+            Input = typed,
+        };
+
+    private async Task<string> RunAsync(string line, int exitCode = ExitCodes.Ok)
+    {
+        var code = await _prompt.RunAsync([.. line.Split(' '), "--timeout", "4m"]);
+        Assert.True(code == exitCode, $"{line}: {code} {_prompt.Error}");
+        return _prompt.Out.Trim();
+    }
+}

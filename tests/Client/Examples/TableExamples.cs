@@ -1,0 +1,72 @@
+using System.Text.Json.Serialization;
+using RaftCluster.Client;
+
+namespace RaftCluster.Tests.Client.Examples;
+
+/// <summary>The manual's service with customers and orders, which <c>ShopTests</c> runs.</summary>
+internal static class TableExamples
+{
+    internal static async Task<(TableClient<Customer>, TableClient<Order>)> StartAsync(RaftClusterClient client)
+    {
+        #region tablestart
+        await client.Tables.DefineAsync("customers", new TableDefinition { Columns = [new("email", ColumnType.Text)] });
+        await client.Tables.DefineAsync("orders", new TableDefinition
+        {
+            Columns = [new("customer", ColumnType.Text), Column.Time("placed"), new("total", ColumnType.Number)],
+        });
+        var customers = client.Table("customers", ShopJson.Default.Customer);
+        var orders = client.Table("orders", ShopJson.Default.Order);
+        await customers.Indexes.EnsureAsync("email", new IndexDefinition("email") { Unique = true });
+        await orders.Indexes.EnsureAsync("by-customer", new IndexDefinition("customer", "placed"));
+        #endregion
+        return (customers, orders);
+    }
+
+    internal static async Task<bool> SignUpAsync(RaftClusterClient client, string id, string email, DateTimeOffset placed)
+    {
+        var customers = client.Table("customers", ShopJson.Default.Customer);
+        var orders = client.Table("orders", ShopJson.Default.Order);
+        #region tableunique
+        try
+        {
+            await client.Transaction()
+                .Then(customers.PutOperation(id, new Customer(email)))
+                .Then(orders.PutOperation($"{id}/1", new Order(id, placed, Total: 12.5m)))
+                .CommitAsync();
+            return true;
+        }
+        catch (UniqueViolationException taken) when (taken.Index == "email")
+        {
+            return false; // Neither row was written.
+        }
+        #endregion
+    }
+
+    internal static async Task<(RangePage<Order>, long)> NewestAsync(
+        TableClient<Order> orders, string id, DateTimeOffset since, string? after)
+    {
+        #region tablepage
+        var newest = new RangeQuery
+        {
+            Index = "by-customer",
+            Where = [Filter.Equal("customer", id), Filter.Time("placed", Comparison.GreaterOrEqual, since)],
+            Descending = true,
+            PageSize = 20,
+        };
+        var page = await orders.ListPageAsync(newest, after); // Null for the first page, and then page.Next.
+        var count = await orders.CountAsync(newest);
+        #endregion
+        return (page, count);
+    }
+}
+
+#region tabletypes
+internal sealed record Customer(string Email);
+
+internal sealed record Order(string Customer, DateTimeOffset Placed, decimal Total);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(Customer))]
+[JsonSerializable(typeof(Order))]
+internal sealed partial class ShopJson : JsonSerializerContext;
+#endregion
