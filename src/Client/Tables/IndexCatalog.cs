@@ -27,7 +27,7 @@ public class IndexCatalog
         _requests = requests;
     }
 
-    /// <summary>Creates an index if it is missing, and waits until it is ready. Call it when a service starts.</summary>
+    /// <summary>Creates a missing index, and waits until it is ready. Call it when a service starts.</summary>
     /// <param name="name">The index's name.</param>
     /// <param name="definition">Its columns.</param>
     /// <param name="cancellation">Ends the wait, but not the build.</param>

@@ -50,7 +50,8 @@ internal static class SubscriptionText
     }
 
     internal static string Summary(SubscriptionStatus status) =>
-        $"{status.Name} is {WireWords.Of(status.State)}: {status.Lag.Revisions} revisions behind, {status.Dead} dead letters";
+        $"{status.Name} is {WireWords.Of(status.State)}: {status.Lag.Revisions} revisions behind, "
+        + $"{status.Dead} dead letters";
 
     /// <summary>
     /// The details of one subscription, as aligned lines of a name and a text. Lines without a text are left out.
