@@ -93,7 +93,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("backup save s3://bucket/monday", ExitCodes.Usage, "is a URL")]
     [InlineData("get a --token-file /dev/zero", ExitCodes.Local, "/dev/zero has more than 16 MiB")]
     [InlineData("get a --ca /dev/zero", ExitCodes.Local, "/dev/zero has more than 16 MiB")]
-    [InlineData("import -", ExitCodes.Usage, "convert CSV")]
+    [InlineData("import -", ExitCodes.Usage, "--format csv")]
     [InlineData("tables list", ExitCodes.Usage, "See 'raftctl --help'")]
     public async Task A_slip_is_named_before_anything_is_sent(string words, int code, string said)
     {

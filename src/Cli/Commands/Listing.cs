@@ -90,7 +90,7 @@ internal static class Listing
         );
 
     /// <summary>Prints a line for each row, in batches, until the reader closes the pipe.</summary>
-    private static async Task<int> PrintAsync(
+    internal static async Task<int> PrintAsync(
         CommandContext context,
         IAsyncEnumerable<Row> rows,
         Func<Row, string> lineOf

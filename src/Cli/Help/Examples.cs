@@ -32,6 +32,7 @@ internal static class Examples
             "raftctl import rows.json",
             "raftctl import - --prefix /registry/ --to registry/",
             "raftctl import users.json --table users --keep-existing",
+            "raftctl import cities.csv --table cities --key id --create",
             "raftctl import --from-etcd http://10.0.0.1:2379",
         ],
         ["watch"] = ["raftctl watch --from 0 --prefix config/", "raftctl watch --json"],

@@ -6,9 +6,6 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl import</c>: writes the rows of a file, which may come from another store.</summary>
 internal static class ImportCommand
 {
-    /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
-    private const int Concurrency = 512;
-
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var file = new Argument<string?>("file")
@@ -19,7 +16,7 @@ internal static class ImportCommand
         var etcd = new EtcdOptions();
         var table = new Option<string?>("--table")
         {
-            Description = "The table to write to; it must exist. Default: kv.",
+            Description = "The table to write to; it must exist, unless --create makes it. Default: kv.",
             HelpName = "name",
         };
         var prefix = new Option<string?>("--prefix")
@@ -36,8 +33,26 @@ internal static class ImportCommand
         {
             Description =
                 "The program that wrote the file, if raftctl can't detect it: raftctl (text), "
-                + "etcd (keys and values in base64) or consul (values in base64).",
+                + "etcd (keys and values in base64), consul (values in base64) or csv.",
             HelpName = "name",
+        };
+        var key = new Option<string?>("--key")
+        {
+            Description = "For CSV: the column with the keys. Default: key.",
+            HelpName = "column",
+        };
+        var create = new Option<bool>("--create")
+        {
+            Description = "For CSV: creates the table if it is missing, with columns that fit the file.",
+        };
+        var mark = new Option<DecimalMark?>("--decimal")
+        {
+            Description = "For CSV: whether numbers have a decimal point or comma, where that is not plain.",
+            HelpName = "point|comma",
+        };
+        var batch = new Option<bool>("--batch")
+        {
+            Description = "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written so.",
         };
         var keep = new Option<bool>("--keep-existing") { Description = "Does not overwrite existing rows." };
         var leased = new Option<bool>("--with-leased")
@@ -50,7 +65,7 @@ internal static class ImportCommand
         };
         var command = new Command(
             "import",
-            "Writes the rows of a file: as 'raftctl list --json' prints them, "
+            "Writes the rows of a file: CSV with a header, or as 'raftctl list --json' prints them, "
                 + "'etcdctl get --prefix -w json', or 'consul kv export', also when\n"
                 + "jq has taken a part of them.\n\n"
                 + "A row that expires gets the time that it had left (ttlMs). "
@@ -72,6 +87,10 @@ internal static class ImportCommand
             prefix,
             to,
             format,
+            key,
+            create,
+            mark,
+            batch,
             keep,
             leased,
             skip,
@@ -83,8 +102,16 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, which it replaces.");
             }
 
+            if (
+                result.Given(format) is not (null or ImportFormat.Csv)
+                && ((Option[])[key, create, mark]).Any(option => result.GetResult(option) is { Implicit: false })
+            )
+            {
+                result.AddError("--key, --create and --decimal are for CSV, and --format names another format.");
+            }
+
             // The listed options apply only to files, so they are errors with --from-etcd.
-            if (etcd.Validate(result, file, [table, format, keep, leased]) is { } error)
+            if (etcd.Validate(result, file, [table, format, keep, leased, key, create, mark, batch]) is { } error)
             {
                 result.AddError(error);
             }
@@ -121,7 +148,19 @@ internal static class ImportCommand
                         parsed.GetValue(skip)
                     );
                     var name = InputFile.Named(parsed.GetRequiredValue(file)!);
-                    return await ImportFileAsync(context, client, name, parsed.GetValue(format), plan);
+                    if (name == "-" && terminal.IsTyped)
+                    {
+                        await terminal.Error.WriteLineAsync("Type the rows; Ctrl-D on a line of its own ends them.");
+                    }
+
+                    await using var source =
+                        name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
+                    var csv = new CsvOptions(parsed.GetValue(key), parsed.GetValue(create), parsed.GetValue(mark));
+                    var isCsv = parsed.GetValue(format) is { } stated
+                        ? stated is ImportFormat.Csv
+                        : csv is not (null, false, null) || LooksLikeCsv(name, source);
+                    var import = new FileImport(context, client, plan with { Batches = isCsv || parsed.GetValue(batch) }, source, canRewind: name != "-" && source.CanSeek);
+                    return isCsv ? await import.CsvAsync(csv) : await import.JsonAsync(parsed.GetValue(format));
                 },
                 static options => options with { GatherWrites = true }
             )
@@ -129,71 +168,16 @@ internal static class ImportCommand
         return command;
     }
 
-    /// <summary>Imports a file, or standard input for <c>-</c>. A null format is detected from the rows.</summary>
-    private static async Task<int> ImportFileAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        string name,
-        ImportFormat? format,
-        ImportPlan plan
-    )
+    /// <summary>Whether a file's name says CSV, and its first byte does not say JSON.</summary>
+    private static bool LooksLikeCsv(string name, Stream source)
     {
-        var terminal = context.Terminal;
-        var isStandardInput = name == "-";
-        if (isStandardInput && terminal.IsTyped)
+        if (!source.CanSeek || Path.GetExtension(name).ToUpperInvariant() is not (".CSV" or ".TSV"))
         {
-            await terminal.Error.WriteLineAsync("Type the rows; Ctrl-D on a line of its own ends them.");
+            return false;
         }
 
-        await using var source = isStandardInput ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-
-        // A file that can be read twice is validated first, which also counts its rows. A pipe is written as it
-        // arrives, and its total stays unknown.
-        long? total = null;
-        if (!isStandardInput && source.CanSeek)
-        {
-            total = await new ProgressLine(terminal).WhileAsync(
-                Task.Run(() => CheckAsync(source, format, plan, context.Cancellation)),
-                static () => "checking the file"
-            );
-            source.Position = 0;
-        }
-
-        await using var text = await InputText.Utf8Async(source, context.Cancellation);
-        return await new ImportRun(context, client, plan, total).WriteAsync(
-            new ImportReader(text, format),
-            Concurrency
-        );
-    }
-
-    /// <summary>Validates the entire file before anything is written.</summary>
-    /// <returns>How many rows are to be written.</returns>
-    private static async Task<long> CheckAsync(
-        Stream source,
-        ImportFormat? format,
-        ImportPlan plan,
-        CancellationToken cancellation
-    )
-    {
-        var rows = 0L;
-        await using var text = await InputText.Utf8Async(source, cancellation);
-        await foreach (var row in new ImportReader(text, format).ReadAsync(cancellation))
-        {
-            // Skip the rows outside the prefix, and those that had a lease and have no usable remaining time.
-            if (!plan.Matches(row) || plan.LeavesOut(row))
-            {
-                continue;
-            }
-
-            rows++;
-            if (!plan.SkipsRejected && plan.Validate(row) is { } error)
-            {
-                throw new InvalidDataException(
-                    $"{ImportRun.DescribeRow(row)} can't be written, and so nothing was: {error}"
-                );
-            }
-        }
-
-        return rows;
+        var first = source.ReadByte();
+        source.Position = 0;
+        return first is not ('{' or '[');
     }
 }

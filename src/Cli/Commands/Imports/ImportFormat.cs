@@ -11,4 +11,7 @@ internal enum ImportFormat
 
     /// <summary>Consul's: the key is text, the value base64.</summary>
     Consul,
+
+    /// <summary>A spreadsheet's or a database's: a header, and a cell for each column.</summary>
+    Csv,
 }

@@ -19,6 +19,9 @@ internal sealed record ImportPlan(
     /// <summary>The maximum time to live that nodes accept.</summary>
     private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
 
+    /// <summary>Whether rows share transactions, and so revisions.</summary>
+    internal bool Batches { get; init; }
+
     internal bool HasColumns => Table is not null and not "kv";
 
     /// <summary>

@@ -12,7 +12,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 /// <param name="file">The file's text, in UTF-8.</param>
 /// <param name="format">The file's format; null to detect it.</param>
-internal sealed class ImportReader(Stream file, ImportFormat? format)
+internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportReader
 {
     /// <summary>The maximum number of rows to buffer while the format is undetermined.</summary>
     private const int MaxUncertain = 1_000;
@@ -23,16 +23,11 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
     private readonly JsonRecords _records = new(file);
     private readonly FormatDetector _detector = new(format);
 
-    /// <summary>The formats encountered so far.</summary>
-    internal SortedSet<ImportFormat> Formats { get; } = [];
+    public SortedSet<ImportFormat> Formats { get; } = [];
 
-    /// <summary>Whether the file indicates that its export was truncated.</summary>
-    internal bool HasMore => _records.HasMore;
+    public bool HasMore => _records.HasMore;
 
-    /// <summary>Reads the rows in order.</summary>
-    /// <param name="cancellation">Stops the enumeration.</param>
-    /// <exception cref="InvalidDataException">The file is malformed or ambiguous. The message says where.</exception>
-    internal async IAsyncEnumerable<ImportedRow> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<ImportedRow> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         // Records wait in this list while the detector can't tell their format. It observes records until it is made
         // to decide, which happens when the list is full or the file ends.
@@ -75,7 +70,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         }
     }
 
-    /// <summary>Converts a record to a row. An invalid one gets an <c>Error</c>, so that it can be skipped.</summary>
+    /// <summary>Converts a record to a row.</summary>
     private ImportedRow Read(JsonRecord record)
     {
         var format = _detector.Of(record);

@@ -13,6 +13,9 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
 {
+    private const int BatchRows = 1_000;
+    private const int BatchBytes = 512 << 10;
+
     /// <summary>The minimum time to live that nodes accept.</summary>
     private static readonly TimeSpan _minTtl = TimeSpan.FromMilliseconds(100);
 
@@ -26,6 +29,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     // was left, and the unknown ones may have been written.
     private long _tried;
     private long _written;
+    private long _replaced;
     private long _alreadyExisting;
     private long _skippedLeased;
     private long _expiring;
@@ -39,7 +43,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private volatile FatalFailure? _fatal;
 
     /// <summary>Writes the rows and prints a summary.</summary>
-    internal async Task<int> WriteAsync(ImportReader reader, int concurrency)
+    internal async Task<int> WriteAsync(IImportReader reader, int concurrency)
     {
         Exception? broken = null;
         try
@@ -80,10 +84,34 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         };
     }
 
-    /// <summary>Yields the rows to write, each once no other write of its key is in flight.</summary>
+    /// <summary>Yields the rows to write one by one, each once no other write of its key is in flight.</summary>
     private async IAsyncEnumerable<PendingWrite> RowsToWrite(
-        ImportReader reader,
+        IImportReader reader,
         [EnumeratorCancellation] CancellationToken cancellation = default
+    )
+    {
+        var rows = ValidRows(reader, cancellation);
+        await foreach (var row in plan.Batches ? LeftByBatches(rows) : rows)
+        {
+            var key = plan.KeyOf(row);
+            if (_inFlight.TryGetValue(key, out var earlier))
+            {
+                await earlier;
+            }
+
+            var writing = new PendingWrite(
+                row,
+                key,
+                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+            );
+            _inFlight[key] = writing.End.Task;
+            yield return writing;
+        }
+    }
+
+    private async IAsyncEnumerable<ImportedRow> ValidRows(
+        IImportReader reader,
+        [EnumeratorCancellation] CancellationToken cancellation
     )
     {
         await foreach (var row in reader.ReadAsync(cancellation))
@@ -116,21 +144,70 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 continue;
             }
 
-            var key = plan.KeyOf(row);
-            if (_inFlight.TryGetValue(key, out var earlier))
+            _withConsulFlags += row.HasFlags ? 1 : 0;
+            yield return row;
+        }
+    }
+
+    /// <summary>
+    /// Writes rows in transactions, and yields the rows of those that were rejected. One by one, they show which of
+    /// them was the cause.
+    /// </summary>
+    private async IAsyncEnumerable<ImportedRow> LeftByBatches(IAsyncEnumerable<ImportedRow> rows)
+    {
+        await using var next = rows.GetAsyncEnumerator();
+        for (var hasMore = true; hasMore; )
+        {
+            var batch = new List<ImportedRow>();
+            for (var bytes = 0; batch.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync()); )
             {
-                await earlier;
+                batch.Add(next.Current);
+                bytes += next.Current.Key.Length + next.Current.Value.Length;
             }
 
-            _withConsulFlags += row.HasFlags ? 1 : 0;
-            var writing = new PendingWrite(
-                row,
-                key,
-                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
-            );
-            _inFlight[key] = writing.End.Task;
-            yield return writing;
+            await Task.WhenAll(_inFlight.Values);
+            if (batch.Count > 0 && _fatal is null && !await TryAllAsync(batch))
+            {
+                foreach (var row in batch)
+                {
+                    yield return row;
+                }
+            }
         }
+    }
+
+    /// <summary>Returns false if the rows must be written one by one. No other write is in flight meanwhile.</summary>
+    private async Task<bool> TryAllAsync(List<ImportedRow> batch)
+    {
+        try
+        {
+            if (await _writer.PutAllAsync(batch) is not { } replaced)
+            {
+                return false;
+            }
+
+            _replaced += replaced;
+        }
+        catch (RaftClusterException late) when (late.Outcome is Outcome.Applied)
+        {
+            _writtenButNotReplicated += batch.Count;
+        }
+        catch (Exception rejected) when (IsRowError(rejected))
+        {
+            return false;
+        }
+        catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
+        {
+            _unknown += failed is OutcomeUnknownException or OperationCanceledException ? batch.Count : 0;
+            _fatal ??= new FatalFailure(batch[0], failed);
+            return true;
+        }
+
+        _tried += batch.Count;
+        _written += batch.Count;
+        _expiring += batch.Count(row => plan.TimeToLiveOf(row) is not null);
+        _progress.Show(Progress);
+        return true;
     }
 
     private async ValueTask WriteAsync(PendingWrite write)
@@ -172,6 +249,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             else
             {
                 _ = Interlocked.Increment(ref _written);
+                _ = Interlocked.Add(ref _replaced, result is PutResult.Written { Version: > 1 } ? 1 : 0);
             }
 
             _ = Interlocked.Add(ref _expiring, result is not PutResult.Refused && left is not null ? 1 : 0);
@@ -265,7 +343,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private static string Rows(long count) =>
         string.Create(CultureInfo.InvariantCulture, $"{count} {(count == 1 ? "row was" : "rows were")}");
 
-    private async Task PrintSummaryAsync(ImportReader reader)
+    private async Task PrintSummaryAsync(IImportReader reader)
     {
         if (context.Json)
         {
@@ -288,6 +366,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 ? $"Read as {string.Join(" and ", reader.Formats.Select(DescriptionOf))}."
                 : "The file has no rows."
         );
+
+        if (plan.Batches && _replaced > 0)
+        {
+            // A key column that is not unique loses rows, and only this line shows it.
+            await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
+        }
 
         if (reader.HasMore)
         {
@@ -323,6 +407,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             ImportFormat.Etcd => "etcd's rows (keys and values in base64)",
             ImportFormat.Consul => "Consul's rows (values in base64)",
+            ImportFormat.Csv => "CSV",
             _ => "raftctl's rows (keys and values as text)",
         };
 

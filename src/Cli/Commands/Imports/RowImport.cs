@@ -2,7 +2,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Writes one imported row, choosing the kind of request that can carry it.</summary>
+/// <summary>Writes imported rows, choosing the kind of request that can carry them.</summary>
 internal sealed class RowImport(CommandContext context, RaftClusterClient client, ImportPlan plan)
 {
     /// <summary>Nodes accept URLs of up to 16 KiB, and each byte of a key takes up to three characters.</summary>
@@ -62,6 +62,33 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
                 throw rejected;
             }
         }
+    }
+
+    /// <summary>Writes rows in one transaction.</summary>
+    /// <returns>How many of them replaced a row; null if nothing was written, and they must go one by one.</returns>
+    internal async Task<int?> PutAllAsync(List<ImportedRow> rows)
+    {
+        // A table without a leader has no transactions. And a condition can't see an earlier row with the same key.
+        if (
+            (!IsForKv && (await _table.Value)?.Leaderless is not null)
+            || (plan.KeepsExisting && rows.DistinctBy(static row => row.Key).Count() < rows.Count)
+        )
+        {
+            return null;
+        }
+
+        var transaction = client.Transaction();
+        var puts = new List<Operation<WrittenRow>>(rows.Count);
+        foreach (var row in rows)
+        {
+            var address = RowAddress.In(plan.Table ?? "kv", plan.KeyOf(row));
+            var options = new WriteOptions { ContentType = row.ContentType, TimeToLive = plan.TimeToLiveOf(row) };
+            puts.Add(address.Put(row.Value, options));
+            _ = transaction.If(plan.KeepsExisting ? [address.Absent()] : []).Then(puts[^1]);
+        }
+
+        var result = await transaction.CommitAsync(cancellation: context.Cancellation);
+        return result.Succeeded ? puts.Count(put => result.Of(put).Version > 1) : null;
     }
 
     private Task<PutResult> SendAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)

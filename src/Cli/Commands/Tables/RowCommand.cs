@@ -239,6 +239,8 @@ internal static class RowCommand
             where,
             index,
         };
+        var csv = new Option<bool>("--csv") { Description = "Prints CSV, which spreadsheets and 'import' read." };
+        command.Add(csv);
         var range = new RangeOptionsOf(command);
         var read = new ReadOptionsOf(command, terminal);
         var quorum = new QuorumOptionsOf(command, writes: false);
@@ -255,6 +257,13 @@ internal static class RowCommand
                     };
                     var options = quorum.ApplyTo(await read.FromAsync(context, client), context.Parsed);
                     var rows = Rows(context, client, table);
+                    if (context.Parsed.GetValue(csv))
+                    {
+                        return context.Json || range.Counts(context.Parsed)
+                            ? throw new ArgumentException("--csv goes with neither --json nor --count.")
+                            : CsvListing.PrintAsync(context, client, rows.Name, query, options);
+                    }
+
                     return range.Counts(context.Parsed)
                         ? await Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
                         : await Listing.ShowAsync(

@@ -1,0 +1,61 @@
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary><c>raftctl row list --csv</c>: prints rows as <see cref="CsvReader"/> reads them.</summary>
+internal static class CsvListing
+{
+    internal static async Task<int> PrintAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string name,
+        RangeQuery query,
+        ReadOptions options
+    )
+    {
+        if (name == "kv")
+        {
+            throw new ArgumentException("kv has no columns: 'raftctl list --json' exports it.");
+        }
+
+        var table = options.Revision is { } revision
+            ? await client.Tables.GetAtAsync(name, revision, cancellation: context.Cancellation)
+            : await client.Tables.GetAsync(name, cancellation: context.Cancellation);
+        if (table is null)
+        {
+            return context.Fail(ExitCodes.NotFound, "table-absent", $"there is no table '{name}'");
+        }
+
+        string[] names = [.. table.Columns?.Select(static column => column.Name) ?? [CsvReader.WholeRow]];
+        string[] headings = [CsvCell.KeyHeading(names), .. query.KeysOnly ? [] : names];
+        await context.Terminal.Out.WriteAsync(string.Join(',', headings.Select(CsvCell.Write)) + "\n");
+        return await Listing.PrintAsync(
+            context,
+            client.Table(name).ListAsync(query, options, context.Cancellation),
+            row => RowText.ForDisplay(context.Terminal, query.KeysOnly ? CsvCell.Write(row.Key) : LineOf(row, table))
+        );
+    }
+
+    private static string LineOf(Row row, TableDefinition table)
+    {
+        using var json = JsonDocument.Parse(row.Value);
+        var cells = table.Columns?.Select(column =>
+            json.RootElement.TryGetProperty(column.Name, out var value) ? CellOf(column, value) : ""
+        );
+        return string.Join(',', (cells ?? [CsvCell.Write(row.Text)]).Prepend(CsvCell.Write(row.Key)));
+    }
+
+    private static string CellOf(Column column, JsonElement value) =>
+        value.ValueKind switch
+        {
+            JsonValueKind.Null => "",
+            JsonValueKind.Number => value.GetRawText(),
+            // In a column of any type, text that looks like JSON keeps the quotes of JSON.
+            JsonValueKind.String
+                when value.GetString() is { } text
+                    && (column.Type is ColumnType.Text || CsvValues.KindOf(text) is JsonTokenType.None) =>
+                CsvCell.Write(text),
+            _ => CsvCell.Write(value.GetRawText()),
+        };
+}
