@@ -3,8 +3,8 @@ import type { ClientStatus } from './calls/status.js'
 import { SignedOut } from './calls/tokens.js'
 import { type FeedEvent, type FeedOptions, follow } from './feed.js'
 import { acquire, type Lock, type LockOptions } from './locks.js'
-import { read, type ReadOptions, write, type WriteOptions } from './options.js'
-import { JSON_TYPE, KeyValues, Table } from './rows.js'
+import { json, JSON_TYPE, read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { KeyValues, Table, type TableOptions } from './rows.js'
 import type { Schemas } from './schemas.js'
 
 export type { ClientOptions }
@@ -60,14 +60,13 @@ export class RaftCluster {
   }
 
   /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */
-  table<T extends object = Record<string, unknown>>(name: string): Table<T> {
-    return new Table(this.dispatcher, name)
+  table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<T>): Table<T> {
+    return new Table(this.dispatcher, name, options)
   }
 
   /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */
   async transact(transaction: Schemas['Transaction'], options: WriteOptions = {}): Promise<Schemas['Transacted']> {
-    const content = { headers: JSON_TYPE, body: JSON.stringify(transaction) }
-    return this.dispatcher.json(write('POST', '/v1/txn', options, content))
+    return this.dispatcher.json(write('POST', '/v1/txn', options, json(transaction)))
   }
 
   /** The change feed: each transaction once and in order, across failures of nodes. It starts with the first `next`. */

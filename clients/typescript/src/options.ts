@@ -44,6 +44,10 @@ export interface WriteOptions extends CallOptions {
 export const duration = (milliseconds: number | undefined) =>
   milliseconds === undefined ? undefined : `${Math.ceil(milliseconds)}ms`
 
+export const JSON_TYPE = { 'Content-Type': 'application/json' }
+
+export const json = (value: unknown) => ({ body: JSON.stringify(value), headers: JSON_TYPE })
+
 const mayBeShared = (path: string) => /^\/v1\/(tables\/|txn|batch|conflicts)/.test(path)
 
 export function read(path: string, options: ReadOptions, query?: Call['query']): Call {

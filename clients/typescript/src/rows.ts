@@ -2,10 +2,11 @@ import { type Call, jsonOf, type Query, type Reply, segment, textOf } from './ca
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
 import { hasCode } from './errors.js'
-import { duration, read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { type Filter, filterText, operand } from './filters.js'
+import { Indexes } from './indexes.js'
+import { duration, json, read, type ReadOptions, write, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
-
-export const JSON_TYPE = { 'Content-Type': 'application/json' }
+import { RowSteps } from './steps.js'
 
 export interface Row<T> {
   key: string
@@ -15,7 +16,8 @@ export interface Row<T> {
 }
 
 /** A merge patch (RFC 7396): `null` removes a member. */
-export type Patch<T> = T extends readonly unknown[] ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
+export type Patch<T>
+  = T extends readonly unknown[] | Date ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
 
 export interface RowWriteOptions extends WriteOptions {
   /** Writes only if the row is at this revision, or with 0 only if it is absent. Else `precondition-failed`. */
@@ -31,6 +33,7 @@ export interface PutOptions extends RowWriteOptions {
 
 export interface RangeOptions extends ReadOptions {
   prefix?: string
+  /** With `prefix`, `start` and `end` narrow it. */
   start?: string
   /** It is exclusive. */
   end?: string
@@ -41,8 +44,28 @@ export interface RangeOptions extends ReadOptions {
   pageSize?: number
 }
 
+export interface TableRangeOptions<T> extends Omit<RangeOptions, 'where'> {
+  /** A row must pass all filters. */
+  where?: readonly (Filter<T> | string)[]
+  /** Rows come in the order of this index, and filters on its columns bound the scan. */
+  index?: string
+}
+
+export interface Page<Item> {
+  items: Item[]
+  /** The `after` of the next page, which needs the same range. It is undefined on the last page. */
+  next: string | undefined
+}
+
+export interface TableOptions<T> {
+  /** The columns that are read as a `Date`. It keeps milliseconds, and a time column has microseconds. */
+  dates?: readonly ({ [K in keyof T]-?: K }[keyof T] & string)[]
+}
+
+type Range = Omit<TableRangeOptions<never>, 'where'> & { where?: readonly Parameters<typeof filterText>[0][] }
+
 /** What `kv` and the other tables have in common. */
-abstract class Rows<Item> {
+abstract class Rows<Item, Options extends Range> {
   readonly #path: string
 
   /** @internal */
@@ -55,21 +78,36 @@ abstract class Rows<Item> {
   }
 
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
-  async* list(options: RangeOptions = {}): AsyncGenerator<Item, void> {
-    const { prefix, start, end, where, order, pageSize: limit = 500 } = options
+  async* list(options?: Options): AsyncGenerator<Item, void> {
     const owner = new Owner(this.dispatcher.tokens)
     let after: string | undefined
     do {
-      const call = { ...read(this.#path, options, { prefix, start, end, where, order, limit, after }), owner }
-      const page = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
+      const page = await this.#page({ ...options, after }, owner)
       yield* page.items
-      after = page.next ?? undefined
+      after = page.next
     } while (after !== undefined)
   }
 
-  async count(options: Omit<RangeOptions, 'order' | 'pageSize'> = {}): Promise<number> {
-    const { prefix, start, end, where } = options
-    const call = read(this.#path, options, { prefix, start, end, where, count: true })
+  /** One page of `pageSize` rows. */
+  page(options?: Options & { after?: string }): Promise<Page<Item>> {
+    return this.#page(options ?? {})
+  }
+
+  async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<Item>> {
+    const { order, pageSize: limit = 500, after } = options
+    const call = { ...read(this.#path, options, { ...queryOf(options), order, limit, after }), owner }
+    const { items, next } = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
+    return { items: items.map(item => this.revived(item)), next: next ?? undefined }
+  }
+
+  /** @internal */
+  protected revived(item: Item): Item {
+    return item
+  }
+
+  async count(options?: Omit<Options, 'order' | 'pageSize'>): Promise<number> {
+    const range = (options ?? {}) as Range
+    const call = read(this.#path, range, { ...queryOf(range), count: true })
     return (await this.dispatcher.json<Schemas['Count']>(call)).count
   }
 
@@ -102,14 +140,23 @@ abstract class Rows<Item> {
   }
 }
 
-export class Table<T extends object> extends Rows<Row<T> & Omit<Schemas['JsonItem'], 'value'>> {
+type TableItem<T> = Row<T> & Omit<Schemas['JsonItem'], 'value'>
+
+export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOptions<T>> {
+  readonly #name: string
   readonly #path: string
+  readonly #dates: readonly string[]
+
+  readonly indexes: Indexes<T>
 
   /** @internal */
-  constructor(dispatcher: Dispatcher, name: string) {
+  constructor(dispatcher: Dispatcher, name: string, { dates = [] }: TableOptions<T> = {}) {
     const path = `/v1/tables/${segment(name)}`
     super(dispatcher, `${path}/rows`)
+    this.#name = name
     this.#path = path
+    this.#dates = dates
+    this.indexes = new Indexes(dispatcher, `${path}/indexes`)
   }
 
   /** Creates the table, or replaces its definition. */
@@ -117,28 +164,61 @@ export class Table<T extends object> extends Rows<Row<T> & Omit<Schemas['JsonIte
     return this.dispatcher.json(write('PUT', this.#path, options, json(definition)))
   }
 
+  /** Adds a column, or changes the one of that name. The others stay. */
+  async addColumn({ name, ...column }: Schemas['Column'], options: WriteOptions = {}): Promise<Schemas['Table']> {
+    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name)}`, options, json(column)))
+  }
+
+  async dropColumn(name: string, options: WriteOptions = {}): Promise<Schemas['Table']> {
+    return this.dispatcher.json(write('DELETE', `${this.#path}/columns/${segment(name)}`, options))
+  }
+
+  /** Builds conditions and operations on a row, for `transact`. */
+  row(key: string): RowSteps<T> {
+    return new RowSteps(this.#name, key, value => this.#checked(value))
+  }
+
   get(key: string, options: ReadOptions = {}): Promise<Row<T> | undefined> {
-    return this.readRow(key, options, (reply, call) => jsonOf(reply, call) as T)
+    return this.readRow(key, options, (reply, call) => this.#withDates(jsonOf(reply, call) as T))
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Promise<Schemas['Written']> {
-    return this.writeRow('PUT', key, options, json(value))
+    return this.writeRow('PUT', key, options, json(this.#checked(value)))
   }
 
   /** Adds a row under a generated key. */
   async insert(value: T, options: Omit<PutOptions, 'ifRevision'> = {}): Promise<Schemas['Posted']> {
-    const content = { ...json(value), query: lifetimeOf(options) }
+    const content = { ...json(this.#checked(value)), query: lifetimeOf(options) }
     return this.dispatcher.json(write('POST', `${this.#path}/rows`, options, content))
   }
 
   /** Changes some members of a row. It fails with the code `absent` if there is no such row. */
   async patch(key: string, patch: Patch<T>, options: RowWriteOptions = {}): Promise<Schemas['Written']> {
     const headers = { 'Content-Type': 'application/merge-patch+json' }
-    return this.writeRow('PATCH', key, options, { ...json(patch), headers })
+    return this.writeRow('PATCH', key, options, { ...json(this.#checked(patch)), headers })
+  }
+
+  /** @internal */
+  protected override revived(item: TableItem<T>): TableItem<T> {
+    return { ...item, value: this.#withDates(item.value) }
+  }
+
+  #withDates(row: T): T {
+    const members = row as Record<string, unknown>
+    for (const column of this.#dates) {
+      if (typeof members[column] === 'string') members[column] = new Date(members[column])
+    }
+    return row
+  }
+
+  /** JSON would write an invalid `Date` as null. */
+  #checked<V>(row: V): V {
+    for (const column of this.#dates) operand((row as Record<string, unknown>)[column] ?? null)
+    return row
   }
 }
 
-export class KeyValues extends Rows<Schemas['Item']> {
+export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
   /** @internal */
   constructor(dispatcher: Dispatcher) {
     super(dispatcher, '/v1/kv')
@@ -165,7 +245,8 @@ export class KeyValues extends Rows<Schemas['Item']> {
   }
 }
 
-const json = (value: unknown) => ({ body: JSON.stringify(value), headers: JSON_TYPE })
+const queryOf = ({ prefix, start, end, where, index }: Range): Query =>
+  ({ prefix, start, end, where: where?.map(filterText), index })
 
 const lifetimeOf = ({ ttl, lease }: PutOptions): Query => ({ ttl: duration(ttl), lease })
 

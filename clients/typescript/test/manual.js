@@ -22,7 +22,10 @@ export async function runManual(cluster, app) {
   const signed = `${encode({ alg: 'ES256' })}.${encode(profile)}`
   const signature = sign('sha256', Buffer.from(signed), { key, dsaEncoding: 'ieee-p1363' }).toString('base64url')
   const [end, statuses, shown] = [new AbortController(), [], []]
+  const { RaftCluster } = await import(pathToFileURL(join(app, 'node_modules/raftcluster/dist/index.js')))
+  const { token } = await cluster.request('PUT', '/v1/tokens/service', { role: 'admin' })
   Object.assign(globalThis, {
+    service: new RaftCluster({ nodes: cluster.urls, token }),
     auth: { getUser: async () => ({ profile, access_token: `${signed}.${signature}` }) },
     signal: end.signal,
     showStatus: status => statuses.push(status),

@@ -5,7 +5,7 @@ import { Failures } from './failures.js'
 import { hedged } from './hedge.js'
 import { Nodes } from './nodes.js'
 import { OtherUser, Owner } from './owner.js'
-import { isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
+import { isNodeFailure, isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
 import { Session, withOtherSites } from './session.js'
 import { type ClientStatus, Status } from './status.js'
 import { backoff, now, sleep, within } from './time.js'
@@ -123,7 +123,7 @@ export class Dispatcher {
 
       failures.add(node, attempt)
       if (call.signal?.aborted) throw failures.aborted()
-      if (!reply || (reply.status >= 500 && reply.status !== 507)) this.status.fail(node)
+      if (!reply || isNodeFailure(reply)) this.status.fail(node)
       if (now() - sentAt >= LONG_ATTEMPT) [failed, rejected] = [0, undefined]
       if (reply?.status === 401 && rejected === undefined && token !== undefined) {
         rejected = token
@@ -207,7 +207,7 @@ export class Dispatcher {
     else this.#repeatNoStore.delete(node)
 
     this.tokens.clock.observe(reply.headers)
-    if (reply.status !== 401 && (reply.status < 500 || reply.status === 507)) this.status.set('online')
+    if (reply.status !== 401 && !isNodeFailure(reply)) this.status.set('online')
     const consistency = call.headers?.['Raft-Consistency']
     const isReadOfRows = !call.waits && consistency !== 'local' && consistency !== 'bounded'
     const isResult = isSuccess(reply) || reply.problem?.code === 'absent'

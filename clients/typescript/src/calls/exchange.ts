@@ -91,7 +91,11 @@ function problemOf(reply: Reply): Problem | undefined {
   if (reply.status < 400) return undefined
   try {
     const problem = JSON.parse(textOf(reply)) as Partial<Problem>
-    return problem.code && problem.outcome ? problem as Problem : undefined
+    if (!problem.code || !problem.outcome) return undefined
+
+    // An outcome of a later release vouches for nothing.
+    const isKnown = ['applied', 'not-applied'].includes(problem.outcome)
+    return { ...problem, outcome: isKnown ? problem.outcome : 'unknown' } as Problem
   } catch {
     return undefined
   }

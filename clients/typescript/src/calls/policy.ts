@@ -2,7 +2,9 @@
 import { type Attempt, type Call, isWrite, type Reply } from './call.js'
 
 /** The log decides these after it has looked up the idempotency key. */
-const DECIDED_BY_LOG = ['precondition-failed', 'fenced', 'conflict', 'lease-full', 'held', 'absent', 'lease-absent']
+const DECIDED_BY_LOG = [
+  'precondition-failed', 'fenced', 'conflict', 'lease-full', 'held', 'absent', 'lease-absent', 'unique-violation',
+]
 
 /**
  * The caller of a lock says how long it waits. A full disk does not clear while a caller waits. A table without a
@@ -11,6 +13,10 @@ const DECIDED_BY_LOG = ['precondition-failed', 'fenced', 'conflict', 'lease-full
 const NEVER_RETRIED = ['held', 'disk-full', 'copies-timeout']
 
 export const isSuccess = ({ status }: Reply) => (status >= 200 && status < 300) || status === 304
+
+/** A node whose disk is full, or whose index is being built, serves other calls. */
+export const isNodeFailure = ({ status, problem }: Reply) =>
+  status >= 500 && status !== 507 && problem?.code !== 'index-not-ready'
 
 /** Whether another attempt may help after a response that is no success. */
 export function isRetryable(call: Call, { status, problem }: Reply): boolean {

@@ -42,6 +42,10 @@ for (const [name, script, code, outcome] of [
   ['a commit timeout and a 429', [commitTimeout, limited(0), limited(1000)], 'outcome-unknown', 'unknown'],
   ['a proxy\'s error and a 404', [proxyError, problem(404, 'table-absent')], 'outcome-unknown', 'unknown'],
   ['a loss and the log\'s decision', [lost, problem(412, 'precondition-failed')], 'precondition-failed', 'not-applied'],
+  ['a loss and a taken value', [lost, problem(409, 'unique-violation')], 'unique-violation', 'not-applied'],
+  ['a later release\'s code', [problem(409, 'later')], 'later', 'not-applied'],
+  ['a later release\'s outcome', [problem(409, 'later', { outcome: 'partly' }), problem(403, 'forbidden')],
+    'outcome-unknown', 'unknown'],
   ['a leaderless timeout', [problem(504, 'copies-timeout', { outcome: 'unknown' })], 'outcome-unknown', 'unknown'],
   ['an applied write and a 403', [applied, problem(403, 'forbidden')], 'durability-timeout', 'applied'],
 ]) {
@@ -256,4 +260,15 @@ test('a key that a URL would resolve is never sent', async () => {
   const { client, sent } = scripted([])
   for (const key of ['', '.', '..']) await assert.rejects(client.table('t').delete(key), RangeError)
   assert.deepEqual(sent, [])
+})
+
+test('a read waits for an index, and the client stays online', async () => {
+  const [building, statuses] = [problem(503, 'index-not-ready', { retryable: true }), []]
+  const { client } = scripted([building, building, ok({ count: 7 })], { onStatus: status => statuses.push(status) })
+  assert.deepEqual([await client.table('t').count({ index: 'i' }), statuses], [7, ['online']])
+})
+
+test('a later release\'s state of an index ends the wait for its build', async () => {
+  const { client } = scripted([ok({ state: 'building' }), ok({ state: 'paused' })])
+  assert.equal((await client.table('t').indexes.create('i', { columns: ['a'] })).state, 'paused')
 })

@@ -52,6 +52,42 @@ async function rows({ client, name }) {
   equal([(await carts.get('a')).value, await carts.delete('a')], [{ title: 'tea' }, true])
 }
 
+async function indexes({ client, name }) {
+  const orders = client.table(name, { dates: ['placed'] })
+  const time = { name: 'placed', type: 'string', format: 'date-time' }
+  await orders.define({ columns: [{ name: 'customer', type: 'string' }, time] })
+  const day = number => new Date(Date.UTC(2027, 2, number))
+  const rows = [['a/1', 'null', 3], ['a/2', 'null', 1], ['a/3', 'null', 2], ['b/1', '7', 2]]
+  await client.transact({ then: rows.map(([key, customer, at]) => orders.row(key).put({ customer, placed: day(at) })) })
+  equal((await orders.indexes.create('newest', { columns: ['customer', 'placed'] })).state, 'ready')
+
+  const range = { index: 'newest', where: [['customer', 'eq', 'null'], ['placed', 'ge', day(2)]] }
+  const first = await orders.page({ ...range, order: 'desc', pageSize: 1 })
+  const second = await orders.page({ ...range, order: 'desc', pageSize: 2, after: first.next })
+  equal([...first.items, ...second.items].map(({ key, value }) => [key, value.placed.getUTCDate()]),
+    [['a/1', 3], ['a/3', 2]])
+  equal([second.next, await orders.count(range), await orders.count({ prefix: 'a/', start: 'a/2' })], [undefined, 2, 2])
+  equal((await orders.get('b/1')).value.placed.getTime(), day(2).getTime())
+  equal(await codeOf(orders.patch('b/1', { placed: new Date('soon') })), 'JSON has no value for Invalid Date.')
+  equal(await codeOf(orders.count({ where: [['customer', 'eq', undefined]] })), 'JSON has no value for undefined.')
+
+  equal(await codeOf(orders.indexes.create('one', { columns: ['customer'], unique: true })), 'index-failed')
+  equal([await orders.indexes.drop('one'), await orders.indexes.drop('one')], [true, false])
+  await orders.addColumn({ name: 'number', type: 'number', nullable: true })
+  await orders.indexes.create('number', { columns: ['number'], unique: true })
+  const [one, other] = [orders.row('a/1'), orders.row('b/1')]
+  const numbered = { if: [one.exists(), one.where('placed', 'eq', day(3))], then: [one.patch({ number: 1 })] }
+  equal((await client.transact(numbered)).succeeded, true)
+  const taken = await client.transact({ then: [other.patch({ number: 1 })] }).catch(error => error)
+  equal([taken.code, taken.outcome, taken.problem.index], ['unique-violation', 'not-applied', 'number'])
+  const { revision } = await orders.get('a/1')
+  await client.transact({ if: [one.atRevision(revision)], then: [one.add('number', 1), other.delete()] })
+  equal([(await orders.get('a/1')).value.number, await orders.get('b/1')], [2, undefined])
+  await orders.indexes.drop('number')
+  equal((await orders.dropColumn('number')).columns.map(column => column.name), ['customer', 'placed'])
+  equal((await orders.indexes.list()).map(index => index.name), ['newest'])
+}
+
 async function locks({ client, name }) {
   const job = `${name}/a job;é`
   const lock = await client.lock(job, { ttl: TIMEOUT, guard: [`${name}/`] })
@@ -149,7 +185,7 @@ const failover = fault => async ({ client, control, name }) => {
 
 export async function runAll(platform, control) {
   const scenarios = {
-    rows, locks, revokedToken, rateLimit, killedLeader: failover('kill'), frozenLeader: failover('freeze'),
+    rows, indexes, locks, revokedToken, rateLimit, killedLeader: failover('kill'), frozenLeader: failover('freeze'),
   }
   const token = await control('token', { role: 'admin' })
   for (const [title, scenario] of Object.entries(scenarios)) {

@@ -1,5 +1,5 @@
 // It is only compiled, against the installed package.
-import { RaftCluster, RaftClusterError, type Schemas } from 'raftcluster'
+import { RaftCluster, RaftClusterError, type RangeOptions, type Schemas } from 'raftcluster'
 
 interface Todo { title: string, done: boolean }
 
@@ -10,6 +10,19 @@ await todos.patch('a', { done: true }, { lock, signal: lock.lost, ifRevision: (a
 for await (const { value } of todos.list({ prefix: 'a' })) value.title.toUpperCase()
 for await (const { changes } of client.follow<Todo>({ from: 0 })) changes[0]?.after?.title.toUpperCase()
 const { role } = await client.request<Schemas['Cluster']>('GET', '/v1/cluster')
+
+const range: RangeOptions = { prefix: 'a', where: ['done:eq:true'] }
+await Promise.all([todos.count(range), todos.page(range), client.kv.count(range)])
+const orders = client.table<{ placed: Date, note?: string }>('orders', { dates: ['placed'] })
+const page = await orders.page({ index: 'placed', where: [['placed', 'ge', new Date()], ['note', 'eq', null]] })
+await client.transact({ then: [orders.row('a').patch({ placed: page.items[0].value.placed })] })
+await client.table('any', { dates: ['at'] }).put('a', { at: new Date(), other: 1 })
+
+// @ts-expect-error A filter has its column's type.
+await orders.count({ where: [['placed', 'ge', 7]] })
+
+// @ts-expect-error A put in a transaction has the table's type.
+todos.row('a').put({ title: 'Tea' })
 
 // @ts-expect-error A row has the table's type.
 await todos.put('a', { title: role, done: 'no' })
