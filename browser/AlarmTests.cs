@@ -50,6 +50,34 @@ public sealed class AlarmTests
     }
 
     [Fact]
+    public async Task Equal_warnings_of_several_nodes_fold_into_one_line()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var survey = JsonNode.Parse(await stage.ReadAsync("/v1/cluster/nodes?reports=true"))!;
+        var nodes = survey["nodes"]!.AsArray();
+        nodes[0]!["report"]!["sync"] = JsonNode.Parse("""{"p99Ms":250}""");
+        foreach (var id in (string[])["n2", "n3"])
+        {
+            nodes.Add(nodes[0]!.DeepClone());
+            nodes[^1]!["id"] = id;
+        }
+
+        await stage.Page.RouteAsync(
+            url => url.EndsWith("reports=true", StringComparison.Ordinal),
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() })
+        );
+
+        await stage.ShowAsync(stage.Leader);
+
+        var alarm = stage.Page.Locator(".alarm").Filter(new() { HasText = "Slow disk" });
+        await Expect(alarm.Locator("summary")).ToContainTextAsync("and 2 more");
+        await Expect(alarm.GetByText("the log of n3")).ToBeHiddenAsync();
+        await alarm.Locator("summary").PressAsync("Enter");
+        await Expect(alarm.GetByText("the log of n3")).ToBeVisibleAsync();
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Reports_of_the_nodes_raise_their_alarms()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

@@ -11,7 +11,7 @@ internal static class Tour
         new("overview", "overview", ".node.leader"),
         new("tables", "tables", "tbody td"),
         new("new-table", "table", ".column", "Add a column"),
-        new("definition", "table/users", ".column"),
+        new("definition", "table/users", "#indexes tbody td"),
         new("definition-leaderless", "table/carts", ".kinds"),
         new("folders", "rows/kv", "table.rows"),
         new("columns", "rows/users", "table.rows"),
@@ -64,6 +64,7 @@ internal static class Tour
                 {"name":"teams","type":"array","default":[]}],"maxRows":10000}
                 """
             ),
+            ("tables/users/indexes/email", """{"columns":["email"],"unique":true}"""),
             ("tables/users/rows/ada", """{"name":"Ada","email":"ada@example.org","logins":7,"admin":true}"""),
             ("tables/users/rows/barbara", """{"name":"Barbara","logins":1024,"teams":["storage","oncall"]}"""),
             ("tables/users/rows/edsger", """{"name":"Edsger","email":"ewd@example.org","logins":68}"""),

@@ -4,7 +4,7 @@ import { confirm } from './dialog.js';
 import { command, h, keyed, set, setText, svg } from './dom.js';
 import { keepFocus } from './focus.js';
 import { age, timeOfDay } from './format.js';
-import { findings } from './health.js';
+import { byCause, findings } from './health.js';
 import { views } from './views.js';
 import { follow, run, state } from './watch.js';
 
@@ -135,21 +135,32 @@ function head(now) {
 }
 
 function alarms(now) {
+  const line = () => h('article', {}, h('strong'), h('span'), h('span'));
   keyed(
     document.getElementById('alarms'),
-    findings(now),
-    finding => finding.id,
-    () => h('article', {}, h('strong'), h('span'), h('span')),
-    (child, finding) => {
-      child.className = `alarm ${finding.level}`;
-      const [what, todo, run_] = child.children;
-      setText(what, finding.what);
-      setText(todo, ` ${finding.todo} `);
-      if (run_.textContent !== (finding.run ?? '')) {
-        run_.replaceChildren(...(finding.run ? [command(finding.run)] : []));
+    byCause(findings(now), [...now.nodes, ...now.reports]),
+    ([cause, group]) => (group.length > 1 ? `${cause}-all` : group[0].id),
+    ([, group]) => (group.length > 1 ? h('details', {}, h('summary', {}, h('strong'), h('span')), h('div')) : line()),
+    (child, [, group]) => {
+      child.className = `alarm ${group[0].level}`;
+      if (group.length === 1) {
+        say(child, group[0]);
+        return;
       }
+      setText(child.firstChild.firstChild, group[0].what);
+      setText(child.firstChild.lastChild, ` and ${group.length - 1} more`);
+      keyed(child.lastChild, group, finding => finding.id, line, say);
     },
   );
+}
+
+function say(line, finding) {
+  const [what, todo, run_] = line.children;
+  setText(what, finding.what);
+  setText(todo, ` ${finding.todo} `);
+  if (run_.textContent !== (finding.run ?? '')) {
+    run_.replaceChildren(...(finding.run ? [command(finding.run)] : []));
+  }
 }
 
 /** auto (what the system says), light, dark. Kept in this browser, where it lets us. */

@@ -46,6 +46,10 @@ export function linkTo(table, { key, key64 }, folder = '') {
   );
 }
 
+/** A time without the zeros that end its fraction. */
+export const timeOf = node =>
+  node?.string ? visible(node.string.replace(/(\.\d*[1-9])0*Z$|\.0*Z$/, '$1Z')) : valueOf(node);
+
 /** A value of a JSON tree in a few words; undefined stands for a member that is not there. */
 export function valueOf(node) {
   if (node === undefined) {

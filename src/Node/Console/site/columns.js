@@ -4,8 +4,8 @@ import { refusal } from './api.js';
 import { h } from './dom.js';
 import { objectOf, oneLine, treeOrNull } from './json.js';
 import { button, input, select } from './parts.js';
+import { TYPES, wordOf } from './types.js';
 
-const TYPES = ['string', 'number', 'boolean', 'object', 'array', 'any'].map(type => [type]);
 const MERGES = [['newest'], ['sum'], ['set'], ['map']];
 
 /** The members of an object's tree, each as its JSON. */
@@ -34,7 +34,14 @@ export function columnsForm(found, oninput) {
     const [texts, was] = [textsOf(column), column ? JSON.parse(column.text) : {}];
     const typed = typedOf(column?.members.get('default'));
     const name = input(null, { value: was.name ?? '' });
-    const type = select(null, TYPES, was.type);
+    const kinds = { ...TYPES, ...(column && { [wordOf(was)]: was }) };
+    // A definition without a format keeps the column's, so its plain type is no choice.
+    const words = Object.keys(kinds).filter(word => !(was.format && word === was.type));
+    const type = select(
+      null,
+      words.map(word => [word]),
+      column && wordOf(was),
+    );
     const fallback = input(null, { value: typed, placeholder: 'none' });
     const merge = select(null, MERGES, was.merge);
     const nullable = h('input', { type: 'checkbox', checked: was.nullable });
@@ -63,11 +70,14 @@ export function columnsForm(found, oninput) {
         new Map([
           ...texts,
           ['name', JSON.stringify(line.name())],
-          ['type', JSON.stringify(type.value)],
+          ['type', JSON.stringify(kinds[type.value].type)],
+          ['format', JSON.stringify(kinds[type.value].format)],
           ['nullable', String(nullable.checked)],
           [
             'default',
-            fallback.value === typed ? texts.get('default') : defaultOf(line.name(), type.value, fallback.value),
+            fallback.value === typed
+              ? texts.get('default')
+              : defaultOf(line.name(), kinds[type.value].type, fallback.value),
           ],
           ['merge', merges && merge.value !== 'newest' ? JSON.stringify(merge.value) : undefined],
         ]),

@@ -4,6 +4,7 @@ import { h, set, setText } from './dom.js';
 import { JsonFault, pretty, TOKEN, tree, typeOf } from './json.js';
 import { button } from './parts.js';
 import { visible } from './shell.js';
+import { kindOf, wordOf } from './types.js';
 
 /** A longer text is checked, but not coloured: that would slow the typing. */
 const COLOURED = 40_000;
@@ -46,8 +47,8 @@ export const fitting = columns => row => {
     if (type === undefined && !column.nullable && column.default === undefined) {
       return `the column “${column.name}” needs a value`;
     }
-    if (type !== undefined && (type === 'null' ? !column.nullable : column.type !== 'any' && column.type !== type)) {
-      return `the column “${column.name}” takes ${column.type}, not ${type}`;
+    if (type !== undefined && (type === 'null' ? !column.nullable : ![type, 'any'].includes(kindOf(column).type))) {
+      return `the column “${column.name}” takes ${wordOf(column)}, not ${type}`;
     }
   }
   return null;

@@ -46,6 +46,16 @@ export function findings(state) {
   return found.sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
 }
 
+/** The findings in groups with one cause. The id of a finding about nodes is its cause, and then their ids. */
+export function byCause(found, nodes) {
+  const causeOf = id => {
+    const node = nodes.find(each => id.endsWith(`-${each.id}`));
+    return node ? causeOf(id.slice(0, -node.id.length - 1)) : id;
+  };
+  const distinct = new Map(found.map(finding => [finding.what, finding])).values();
+  return [...Map.groupBy(distinct, finding => causeOf(finding.id))];
+}
+
 function majority(add, nodes, leader, asked) {
   const { voters, up, needed, spare } = quorum(nodes);
   if (spare < 0) {

@@ -1,6 +1,6 @@
 // A page of a table's rows, flat or with folders. The API knows no folders, so this skips from one to the next.
 
-import { readFreshOrLocal, rowsPath, send, whole } from './api.js';
+import { get, readFreshOrLocal, rowsPath, send, whole } from './api.js';
 import { plain, tree } from './json.js';
 
 const LIMIT = 50;
@@ -12,18 +12,27 @@ function behind(prefix) {
   return last === undefined ? '' : String.fromCodePoint(...points, last === 0xd7ff ? 0xe000 : last + 1);
 }
 
+function pathOf({ table, filters, index }, parameters) {
+  const query = new URLSearchParams(Object.entries({ index, ...parameters }).filter(([, value]) => value));
+  filters.forEach(filter => query.append('where', filter));
+  return `${rowsPath(table)}?${query}`;
+}
+
+/** How many rows a search has, in all folders. */
+export const countRows = async (asked, options) =>
+  (await get(pathOf(asked, { prefix: asked.prefix, count: true }), options)).count;
+
 /**
  * @param from `next` of the page before; null for the first
  * @returns `entries` ({ folder } or a row, whose `node` is its value's tree), `next`, `revision`, and `stale` with its
  *   `answer`
  */
-export async function listPage({ table, prefix, filters, hasFolders, hasRevisions }, from, signal) {
+export async function listPage(asked, from, signal) {
+  const { prefix, hasFolders, hasRevisions, isDescending, limit = LIMIT } = asked;
   const page = { entries: [], next: null, revision: from?.revision, stale: null };
 
   async function ask(parameters) {
-    const asked = new URLSearchParams(Object.entries({ limit: LIMIT, ...parameters }).filter(([, value]) => value));
-    filters.forEach(filter => asked.append('where', filter));
-    const path = `${rowsPath(table)}?${asked}`;
+    const path = pathOf(asked, { limit, order: isDescending && 'desc', ...parameters });
     // Without a leader, each request for fresh rows would wait anew.
     const { answer, stale } = page.stale
       ? { answer: await send('GET', `${path}&consistency=local`, { signal }) }

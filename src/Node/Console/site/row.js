@@ -14,8 +14,7 @@ import { button, factsOf, failureNotice, form, hashOf, head, input, named, stale
 import { conflictNotice, rowWriter } from './saving.js';
 import { raftctl } from './shell.js';
 import { readable, storedOf, textOf } from './stored.js';
-
-const BLANK = { string: '""', number: '0', boolean: 'false', object: '{}', array: '[]', any: '""' };
+import { kindOf } from './types.js';
 
 export const title = 'Row';
 
@@ -106,7 +105,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     if (isNew && found.columns && !isChanged()) {
       const needed = found.columns.filter(column => column.default === undefined);
       value.value = pretty(
-        objectOf(needed.map(column => [column.name, column.nullable ? 'null' : BLANK[column.type]])),
+        objectOf(needed.map(column => [column.name, column.nullable ? 'null' : kindOf(column).blank()])),
       );
       settle();
     }

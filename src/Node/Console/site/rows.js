@@ -1,29 +1,26 @@
 // The rows of a table, folder by folder and page by page, in one picture.
 
-import { absent, exact, get, newKey, refusal, rowPath, rowsPath } from './api.js';
-import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, valueOf } from './cells.js';
+import { exact, get, newKey, rowsPath } from './api.js';
+import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, timeOf, valueOf } from './cells.js';
 import { copiesPanel } from './copies.js';
 import { placementPanel } from './placement.js';
+import { deleteEach, deleteTogether } from './deleting.js';
 import { confirm } from './dialog.js';
 import { command, field, h, set, setText, svg } from './dom.js';
 import { expiryText } from './expiry.js';
+import { filtersOf } from './filters.js';
 import { bytes, many, number, short, writtenAt } from './format.js';
+import { foundLine } from './found.js';
+import { readIndexes } from './indexes.js';
 import { listPage } from './listing.js';
 import { badge, button, form, hashOf, head, input, lifetime, muted, pager, select, staleNotice } from './parts.js';
 import { quoted, visible } from './shell.js';
-import { fetchRow } from './stored.js';
+import { wordOf } from './types.js';
 
 /** A table without columns gets so many, from the members of the rows shown. */
 const MOST_GUESSED = 12;
 
 export const title = 'Rows';
-
-/** Filters with spaces between them: a value may have some too, so the next one begins with its column and op. */
-const filtersOf = text =>
-  text
-    .trim()
-    .split(/\s+(?=[^\s:]+:(?:eq|ne|lt|le|gt|ge):)/)
-    .filter(Boolean);
 
 export function mount(root, { parts: [stated], query }) {
   const table = stated || 'kv';
@@ -31,6 +28,10 @@ export function mount(root, { parts: [stated], query }) {
   const prefix = input('prefix', { type: 'search', value: query.get('prefix') ?? '' });
   const where = input('where-filter', { type: 'search', value: query.get('where') ?? '', placeholder: 'logins:ge:1' });
   const folders = h('input', { type: 'checkbox', id: 'folders', checked: !query.has('flat'), onchange: begin });
+  const order = select('order', [['', 'Key'], ...query.getAll('index').map(name => [name])], query.get('index'), {
+    onchange: begin,
+  });
+  const descending = h('input', { type: 'checkbox', id: 'descending', checked: query.has('desc'), onchange: begin });
   const tables = select('table', [[table]], table, {
     onchange: () => {
       location.hash = rowsLink(tables.value);
@@ -39,19 +40,21 @@ export function mount(root, { parts: [stated], query }) {
   const add = h('a', { class: 'button primary' }, 'New row');
   const removeChosen = button('', askToDeleteChosen, { class: 'danger', hidden: true, id: 'delete-chosen' });
   const removeAll = button('Delete all with this prefix …', askToDeleteAll, { class: 'danger', hidden: true });
-  const [way, list] = [h('div'), h('div', { id: 'rows' })];
+  const [way, summary, list] = [h('div'), h('div'), h('div', { id: 'rows' })];
   const pages = pager(show);
   const search = form(
     'controls',
     begin,
     field('Table', tables),
     field('Keys that begin with', prefix),
-    table !== 'kv' && field('Where', where, 'column:op:value; op is eq ne lt le gt ge'),
+    table !== 'kv' && field('Where', where, 'column:op:value, with spaces between filters; op is eq ne lt le gt ge'),
+    table !== 'kv' && field('Order', order, 'by key, or by an index'),
     h(
       'div',
       { class: 'buttons' },
       h('button', { type: 'submit' }, 'Search'),
       h('label', { class: 'inline' }, folders, 'Folders'),
+      h('label', { class: 'inline' }, descending, 'Descending'),
     ),
   );
   set(search, 'role', 'search');
@@ -60,20 +63,39 @@ export function mount(root, { parts: [stated], query }) {
     head(title, null, h('a', { class: 'button', href: hashOf('table', table) }, 'Definition'), add),
     search,
     ...page.said,
+    summary,
     list,
     h('div', { class: 'below' }, pages.element, h('div', { class: 'buttons apart' }, removeChosen, removeAll)),
   );
 
-  let [asked, definition] = [null, null];
+  let [asked, definition, indexes, searching] = [null, null, [], null];
   const chosen = new Set();
   begin();
   return page.end;
 
   function begin() {
-    const filters = table === 'kv' ? [] : filtersOf(where.value);
-    asked = { table, prefix: prefix.value, filters, hasFolders: folders.checked && filters.length === 0 };
+    const typed = table === 'kv' ? '' : where.value.trim();
+    const [index, isDescending] = [order.value, descending.checked];
+    folders.disabled = Boolean(typed || index || isDescending);
+    asked = {
+      table,
+      prefix: prefix.value,
+      typed,
+      index,
+      isDescending,
+      hasFolders: folders.checked && !folders.disabled,
+    };
+    searching?.abort();
+    searching = new AbortController();
+    summary.replaceChildren();
     const address = new URLSearchParams(
-      Object.entries({ prefix: prefix.value, where: where.value, flat: !folders.checked }).filter(([, value]) => value),
+      Object.entries({
+        prefix: prefix.value,
+        where: where.value,
+        flat: !folders.checked,
+        index,
+        desc: isDescending,
+      }).filter(([, value]) => value),
     );
     history.replaceState(null, '', hashOf('rows', table) + (address.size > 0 ? `?${address}` : ''));
     way.replaceChildren(folderCrumbs(table, folderOf(asked.prefix)));
@@ -94,7 +116,38 @@ export function mount(root, { parts: [stated], query }) {
     if (found.leaderless) {
       root.append(copiesPanel(table, Boolean(found.leaderless.partitions), page.signal));
     }
+    if (found.columns && !found.leaderless) {
+      // A node of an earlier release has no indexes, and the rows show without them.
+      indexes = (
+        await readIndexes(table, signal).catch(failure => (failure.status ? [] : Promise.reject(failure)))
+      ).filter(index => index.state === 'ready');
+      const choices = new Map([
+        ['', 'Key'],
+        [asked.index, asked.index || 'Key'],
+        ...indexes.map(index => [index.name, `${index.name} (${index.columns.join(', ')})`]),
+      ]);
+      order.replaceChildren(...[...choices].map(([value, text]) => h('option', { value }, visible(text))));
+      order.value = asked.index;
+    }
     return found;
+  }
+
+  /** A heading sorts by the key, which is the index '', or by an index that begins with its column. */
+  function heading(name, index, isNumber) {
+    const isSorted = index === asked.index;
+    const sort = () => {
+      [order.value, descending.checked] = [index, isSorted && !asked.isDescending];
+      begin();
+    };
+    return h(
+      'th',
+      {
+        scope: 'col',
+        class: isNumber && 'number',
+        'aria-sort': isSorted && (asked.isDescending ? 'descending' : 'ascending'),
+      },
+      index === undefined ? name : button(name, sort, { class: 'sort', 'aria-label': `Sort by ${name}` }),
+    );
   }
 
   function show() {
@@ -103,9 +156,13 @@ export function mount(root, { parts: [stated], query }) {
       try {
         // A token for some rows alone may be refused the list of tables.
         definition ??= await define(signal).catch(failure => (failure.status === 403 ? {} : Promise.reject(failure)));
+        asked.filters = filtersOf(asked.typed, definition.columns);
         const found = await listPage({ ...asked, hasRevisions: !definition.leaderless }, pages.at, signal);
         list.replaceChildren(found.entries.length === 0 ? h('div', { class: 'empty' }, nothing(found)) : sheet(found));
         pages.show(found.next);
+        if (!summary.hasChildNodes() && (found.entries.length > 0 || asked.filters.length > 0)) {
+          summary.append(foundLine(page, asked, definition, AbortSignal.any([page.signal, searching.signal])));
+        }
         set(
           removeAll,
           'hidden',
@@ -163,6 +220,11 @@ export function mount(root, { parts: [stated], query }) {
     const isWhole = table === 'kv' || names.length === 0 || (!definition.columns && names.length > MOST_GUESSED);
     const isNumber = name =>
       rows.every(row => ['number', 'null', undefined].includes(row.node?.members?.get(name)?.type));
+    const isTime = name => definition.columns?.some(column => column.name === name && wordOf(column) === 'time');
+    const indexOf = name => {
+      const fitting = indexes.filter(index => index.columns[0] === name).map(index => index.name);
+      return fitting.includes(asked.index) ? asked.index : fitting[0];
+    };
     const values = isWhole
       ? [
           {
@@ -176,8 +238,9 @@ export function mount(root, { parts: [stated], query }) {
         ]
       : names.map(name => ({
           name: visible(short(name, 60)),
-          class: isNumber(name) ? 'value number' : 'value',
-          cell: row => valueOf(row.node?.members?.get(name)),
+          class: isTime(name) ? 'value time' : isNumber(name) ? 'value number' : 'value',
+          index: indexOf(name),
+          cell: row => (isTime(name) ? timeOf : valueOf)(row.node?.members?.get(name)),
         }));
     const expiry = row => expiryText({ lease: row.leaseText ?? row.lease, ttlMs: row.ttlMs });
     return [
@@ -256,10 +319,8 @@ export function mount(root, { parts: [stated], query }) {
           h(
             'tr',
             {},
-            h('th', { scope: 'col' }, 'Key'),
-            columns.map(column =>
-              h('th', { scope: 'col', class: column.class.includes('number') && 'number' }, column.name),
-            ),
+            heading('Key', '', false),
+            columns.map(column => heading(column.name, column.index, column.class.includes('number'))),
           ),
         ),
         h('tbody', {}, entries.filter(entry => entry.folder !== undefined).map(folderLine), rows.map(rowLine)),
@@ -311,36 +372,5 @@ export function mount(root, { parts: [stated], query }) {
       return `Deleted ${many(deleted, 'row')}.`;
     });
     await begin();
-  }
-}
-
-async function deleteTogether(table, rows) {
-  const address = ({ key, key64 }) => ({ table, ...(key64 ? { key64 } : { key }) });
-  const conditions = rows.map(row => JSON.stringify(address(row)).replace(/}$/, `,"revision":${row.revision}}`));
-  const body = `{"if":[${conditions}],"then":${JSON.stringify(rows.map(row => ({ op: 'delete', ...address(row) })))}}`;
-  if (!(await exact('POST', '/v1/txn', { body, headers: { 'Idempotency-Key': newKey() } })).succeeded) {
-    throw refusal('Changed meanwhile', 'another client changed one of these rows. The list now shows them as they are');
-  }
-}
-
-async function deleteEach(table, rows) {
-  for (const [done, { key, revision }] of rows.entries()) {
-    try {
-      const now = await fetchRow(rowPath(table, key));
-      if (now !== null && now.revision !== String(revision)) {
-        throw refusal('Changed meanwhile', `another client changed ${key}`);
-      }
-      if (now !== null) {
-        // The browser may send this twice, and the second one finds no row.
-        const headers = now.context ? { 'Raft-Resolve': now.context } : {};
-        await exact('DELETE', rowPath(table, key), { headers }).catch(absent);
-      }
-    } catch (failure) {
-      if (done > 0) {
-        failure.message += `. The ${many(done, 'row')} before ${key} went`;
-        failure.problem &&= { ...failure.problem, outcome: failure.isUnknown ? 'unknown' : null };
-      }
-      throw failure;
-    }
   }
 }

@@ -7,6 +7,7 @@ import { columnsForm, textsOf } from './columns.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
 import { many } from './format.js';
+import { indexesPanel } from './indexes.js';
 import { objectOf, tree } from './json.js';
 import { button, crumbs, form, head, input, lifetime, select } from './parts.js';
 
@@ -40,8 +41,8 @@ export const title = 'Table';
 export function mount(root, { parts: [stated] }) {
   const name = stated || null;
   const page = lifetime();
-  const place = h('div');
-  let isDirty = false;
+  const place = h('div', { class: 'stack' });
+  let [isDirty, shown] = [false, null];
   root.append(
     crumbs(['Tables', '#/tables'], ...(name ? [[name, rowsLink(name)]] : [])),
     head(name ? `Definition of ${name}` : 'New table'),
@@ -57,7 +58,13 @@ export function mount(root, { parts: [stated] }) {
       const answer = name && (await send('GET', tablePath(name), { signal }));
       const found = tree(answer ? await whole(answer, 'text', signal) : '{}');
       const sites = await get('/v1/sites?wait=1s', { signal }).catch(() => ({ items: [] }));
+      shown?.abort();
+      shown = new AbortController();
       place.replaceChildren(formOf(found, answer?.headers.get('ETag'), sites));
+      const definition = JSON.parse(found.text);
+      if (definition.columns?.length > 0 && !definition.leaderless) {
+        place.append(indexesPanel(definition, AbortSignal.any([page.signal, shown.signal])));
+      }
       isDirty = false;
     });
   }

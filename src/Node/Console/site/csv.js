@@ -1,0 +1,43 @@
+// Rows as CSV, in the form of `raftctl row list --csv`, which `raftctl import` reads. CsvCell.cs gives the reasons.
+
+import { h } from './dom.js';
+import { treeOrNull } from './json.js';
+import { listPage } from './listing.js';
+
+function cell(plain) {
+  const text = /^[' ]*[=+\-@\t\r\n]/.test(plain) ? `'${plain}` : plain;
+  return /^$|^\s|\s$|[,;\t|"\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+function cellOf(column, node) {
+  if (node === undefined || node.type === 'null') {
+    return '';
+  }
+  const isPlain = node.type === 'string' && (column.type === 'string' || !treeOrNull(node.string));
+  return node.type === 'number' ? node.text : cell(isPlain ? node.string : node.text);
+}
+
+/**
+ * Downloads all rows of a search.
+ * @param columns undefined for a table without any
+ * @param progress gets the number of rows so far
+ * @returns the number of `rows`, and whether some are `stale`
+ */
+export async function download(asked, columns, signal, progress) {
+  const names = columns?.map(column => column.name) ?? ['value'];
+  const keyName = name => (names.includes(name) ? keyName(`_${name}`) : name);
+  const cellsOf = ({ node }) => columns?.map(each => cellOf(each, node.members.get(each.name))) ?? [cell(node.text)];
+  // Without the byte-order mark, a spreadsheet guesses another encoding.
+  const parts = [`\ufeff${[keyName('key'), ...names].map(cell)}\n`];
+  let [rows, stale, from] = [0, false, null];
+  do {
+    const page = await listPage({ ...asked, hasFolders: false, limit: 2000 }, from, signal);
+    parts.push(new Blob(page.entries.map(row => `${[cell(row.key), ...cellsOf(row)]}\n`)));
+    [rows, stale, from] = [rows + page.entries.length, stale || Boolean(page.stale), page.next];
+    progress(rows);
+  } while (from);
+  const href = URL.createObjectURL(new Blob(parts, { type: 'text/csv' }));
+  h('a', { href, download: `${asked.table}.csv` }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  return { rows, stale };
+}

@@ -1,0 +1,49 @@
+// The line above the rows: what was asked for, how many rows that is, and their export.
+
+import { download } from './csv.js';
+import { h, set, setText } from './dom.js';
+import { understood } from './filters.js';
+import { many } from './format.js';
+import { countRows } from './listing.js';
+import { button } from './parts.js';
+
+/** A count reads every row of its range, so a longer one runs only on request. */
+const COUNT_MS = 3000;
+
+/** @param signal ends the count, when another search begins */
+export function foundLine(page, asked, definition, signal) {
+  const total = h('span', { id: 'total' });
+  const save = button('Export CSV', () => page.write(exportRows), { class: 'quiet' });
+  const filters = asked.filters.flatMap((filter, at) => [
+    at ? ' and ' : ' with ',
+    understood(filter, definition.columns),
+  ]);
+  count(COUNT_MS);
+  return h(
+    'div',
+    { class: 'below' },
+    h('p', { id: 'found', role: 'status' }, total, filters),
+    asked.table !== 'kv' && definition.name && save,
+  );
+
+  async function count(patience) {
+    setText(total, 'Counting the rows');
+    try {
+      setText(total, many(await countRows(asked, { signal, patience }), 'row'));
+    } catch {
+      total.replaceChildren(button('Count the rows', () => count(0), { class: 'quiet' }));
+    }
+  }
+
+  async function exportRows() {
+    set(save, 'aria-disabled', 'true');
+    try {
+      const progress = rows => setText(save, `Exporting: ${many(rows, 'row')}`);
+      const { rows, stale } = await download(asked, definition.columns, page.signal, progress);
+      return `Exported ${many(rows, 'row')}${stale ? ' from this node’s replica, which may be old' : ''}.`;
+    } finally {
+      set(save, 'aria-disabled', null);
+      setText(save, 'Export CSV');
+    }
+  }
+}

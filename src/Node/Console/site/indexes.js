@@ -1,0 +1,114 @@
+// The indexes of a table: their states, and a form for a new one.
+
+import { exact, get, newKey, pathOf, tablePath } from './api.js';
+import { linkTo, rowsLink } from './cells.js';
+import { confirm } from './dialog.js';
+import { field, h } from './dom.js';
+import { bytes, number } from './format.js';
+import { action, badge, form, grid, input, lifetime, named, select } from './parts.js';
+import { raftctl, visible } from './shell.js';
+import { kindOf } from './types.js';
+
+const TONES = { ready: 'good', building: 'warn', failed: 'bad' };
+
+const indexesPath = table => `${tablePath(table)}/indexes`;
+
+export const readIndexes = async (table, signal) =>
+  (await get(`${indexesPath(table)}?consistency=local`, { signal })).indexes;
+
+/** @param signal ends the panel */
+export function indexesPanel({ name: table, columns, sites }, signal) {
+  const page = lifetime();
+  signal.addEventListener('abort', page.end);
+  page.said[0].id = 'index-outcome';
+  const list = grid(
+    'Indexes',
+    [
+      {
+        name: 'Index',
+        cell: ({ name, state }) =>
+          state === 'ready'
+            ? h('a', { href: `${rowsLink(table)}?${new URLSearchParams({ index: name })}` }, name)
+            : name,
+      },
+      {
+        name: 'Columns',
+        cell: index => [named(index.columns.join(', ')), ' ', index.unique && badge('unique', 'accent')],
+      },
+      {
+        name: 'State',
+        class: 'wraps',
+        cell: ({ state, error, duplicates = [] }) => [
+          badge(state, TONES[state]),
+          error && ` ${visible(error)}`,
+          duplicates.map(key => [' ', linkTo(table, { key })]),
+        ],
+      },
+      { name: 'Rows', class: 'number', cell: index => number(index.rows) },
+      { name: 'Size', class: 'number', cell: index => bytes(index.bytes) },
+      { name: 'Actions', class: 'acts', cell: index => action('Drop …', index.name, () => drop(index), true) },
+    ],
+    index => `${index.name} ${index.unique}`,
+  );
+  const name = input('index-name', { required: true });
+  const unique = h('input', { type: 'checkbox' });
+  const sortable = columns.filter(column => kindOf(column).sorts).map(column => [column.name, visible(column.name)]);
+  const picks = [];
+  const last = h(
+    'div',
+    { class: 'buttons' },
+    !sites && h('label', { class: 'inline' }, unique, 'Unique'),
+    h('button', { type: 'submit' }, 'Create the index'),
+  );
+  const sheet = form('controls', create, field('Index name', name), last);
+  addPick();
+  page.repeat(show, 1000);
+  return h(
+    'section',
+    { class: 'panel', id: 'indexes' },
+    h('h2', {}, 'Indexes'),
+    h('p', { class: 'hint' }, 'An index finds and sorts rows by its columns. It is built while writes go on.'),
+    ...page.said,
+    list,
+    sheet,
+  );
+
+  /** Choosing a column offers the next one. */
+  function addPick() {
+    const pick = select(`index-column-${picks.length}`, [['', picks.length ? 'no more' : ''], ...sortable], '', {
+      required: picks.length === 0,
+      onchange: () => pick === picks.at(-1) && picks.length < sortable.length && addPick(),
+    });
+    last.before(field(picks.length ? 'Then by' : 'Sorted by', pick));
+    picks.push(pick);
+  }
+
+  function show() {
+    return page.read(async reading => list.show(await readIndexes(table, reading), `${table} has no indexes.`));
+  }
+
+  async function change(method, index, body, done) {
+    const isDone = await page.write(async () => {
+      await exact(method, pathOf(indexesPath(table), index), { body, headers: { 'Idempotency-Key': newKey() } });
+      return `${done} the index ${index}.`;
+    });
+    await show();
+    return isDone;
+  }
+
+  async function create() {
+    const body = JSON.stringify({ columns: picks.map(pick => pick.value).filter(Boolean), unique: unique.checked });
+    if (await change('PUT', name.value.trim(), body, 'Created')) {
+      picks.splice(1).forEach(pick => pick.parentElement.remove());
+      sheet.reset();
+    }
+  }
+
+  async function drop(index) {
+    const effects = ['Reads that name it fail, and the rows stay.', index.unique && 'Rows can then repeat its values.'];
+    const run = raftctl('index drop', table, index.name);
+    if (await confirm(`Drop the index ${index.name}?`, effects, 'Drop the index', { run, danger: true })) {
+      await change('DELETE', index.name, undefined, 'Dropped');
+    }
+  }
+}
