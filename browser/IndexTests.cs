@@ -67,7 +67,11 @@ public sealed class IndexTests
         string[] values = ["\"\"", "\"7\"", "\"'=1\"", "\" é\"", "\"a,\\\"b\\r\\n\"", "-1.10", "true", """{"a":[1]}"""];
         foreach (var (at, value) in values.Index())
         {
-            await stage.PutAsync($"={at}", $$"""{"land":"@x;","all people":12345678901234567890,"key":{{value}} }""", "towns");
+            await stage.PutAsync(
+                $"={at}",
+                $$"""{"land":"@x;","all people":12345678901234567890,"key":{{value}} }""",
+                "towns"
+            );
         }
 
         await stage.ShowAsync(stage.Leader, "rows/towns");

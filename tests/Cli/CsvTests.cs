@@ -31,7 +31,11 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,name,people\n1,Bergen,1\n\"1\",\"Oslo\",\"7.5\"\n", "", Oslo)]
     [InlineData("key,name,people\n1,Oslo,7.5\n1,Bergen,1\n", "--keep-existing", Oslo)]
     [InlineData("key,name,people\n1,,\"\"\n", "", """1={"name":"","people":null}""")]
-    [InlineData("name\n\"a,\r\nb\"\n", "--key name --prefix a --to x", "x,\r\nb={\"name\":\"a,\\r\\nb\",\"people\":null}")]
+    [InlineData(
+        "name\n\"a,\r\nb\"\n",
+        "--key name --prefix a --to x",
+        "x,\r\nb={\"name\":\"a,\\r\\nb\",\"people\":null}"
+    )]
     public async Task File_as_people_save_it_gives_its_rows(string csv, string options, string rows)
     {
         await RunAsync($"table create t {Towns}");
@@ -108,7 +112,23 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("", "key,value\n")]
     public async Task Export_runs_no_formula_and_imports_as_the_same_rows(string columns, string header)
     {
-        string[] texts = ["", " ", "=1+1", "'=1", "''-", " @a", "+", "'", "null", "7", "\"", "\"a\"", "a,b;\r\n", "é😀\uFFFD"];
+        string[] texts =
+        [
+            "",
+            " ",
+            "=1+1",
+            "'=1",
+            "''-",
+            " @a",
+            "+",
+            "'",
+            "null",
+            "7",
+            "\"",
+            "\"a\"",
+            "a,b;\r\n",
+            "é😀\uFFFD",
+        ];
         string[] numbers = ["null", "-1.10", "12345678901234567890123", "1e400"];
         var quoted = texts.Select(static text => JsonSerializer.Serialize(text));
         var values = quoted.Append("null").ToArray();
@@ -120,7 +140,8 @@ public sealed class CsvTests : IAsyncLifetime
         foreach (var (at, text) in values.Concat(numbers).Append("[true]").Index())
         {
             var key = Uri.EscapeDataString(at > 0 && at < texts.Length ? texts[at] : $"k{at}");
-            var row = $$"""{"key":{{values[at % values.Length]}},"n":{{numbers[at % 4]}},"any":{{text}},"o":{"a":{{text}} } }""";
+            var row =
+                $$"""{"key":{{values[at % values.Length]}},"n":{{numbers[at % 4]}},"any":{{text}},"o":{"a":{{text}} } }""";
             Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/tables/a/rows/{key}", row)).Status);
         }
 
@@ -137,7 +158,9 @@ public sealed class CsvTests : IAsyncLifetime
     {
         await RunAsync($"table create t {Towns}");
         var before = _node.Store.Applied.Revision;
-        var lines = Enumerable.Range(0, 2_010).Select(static at => $"{(at == 2_005 ? new string('k', 1_025) : $"{at}")},a,1\n");
+        var lines = Enumerable
+            .Range(0, 2_010)
+            .Select(static at => $"{(at == 2_005 ? new string('k', 1_025) : $"{at}")},a,1\n");
 
         var prompt = await RunAsync(
             $"import {FileOf("key,name,people\n" + string.Concat(lines) + "7,b,1")} --table t --skip-refused",
@@ -171,7 +194,9 @@ public sealed class CsvTests : IAsyncLifetime
 
     private async Task<string> RowsAsync(string table)
     {
-        var rows = (await _node.GetAsync($"/v1/tables/{table}/rows?limit=100")).Json.GetProperty("items").EnumerateArray();
+        var rows = (await _node.GetAsync($"/v1/tables/{table}/rows?limit=100"))
+            .Json.GetProperty("items")
+            .EnumerateArray();
         return string.Join(
             ' ',
             rows.Select(static row => $"{row.GetProperty("key")}={JsonSerializer.Serialize(row.GetProperty("value"))}")

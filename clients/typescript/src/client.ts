@@ -60,8 +60,8 @@ export class RaftCluster {
   }
 
   /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */
-  table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<T>): Table<T> {
-    return new Table(this.dispatcher, name, options)
+  table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<NoInfer<T>>): Table<T> {
+    return new Table<T>(this.dispatcher, name, options)
   }
 
   /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */

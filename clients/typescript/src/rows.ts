@@ -59,7 +59,7 @@ export interface Page<Item> {
 
 export interface TableOptions<T> {
   /** The columns that are read as a `Date`. It keeps milliseconds, and a time column has microseconds. */
-  dates?: readonly ({ [K in keyof T]-?: K }[keyof T] & string)[]
+  dates?: readonly (keyof T & string)[]
 }
 
 type Range = Omit<TableRangeOptions<never>, 'where'> & { where?: readonly Parameters<typeof filterText>[0][] }

@@ -3,7 +3,13 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>Imports a file or a pipe: checks what can be read twice, and then writes it.</summary>
-internal sealed class FileImport(CommandContext context, RaftClusterClient client, ImportPlan plan, Stream source, bool canRewind)
+internal sealed class FileImport(
+    CommandContext context,
+    RaftClusterClient client,
+    ImportPlan plan,
+    Stream source,
+    bool canRewind
+)
 {
     /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
     private const int Concurrency = 512;
@@ -34,7 +40,8 @@ internal sealed class FileImport(CommandContext context, RaftClusterClient clien
             throw new ArgumentException("--create reads the rows twice, so it needs a file and not a pipe.");
         }
 
-        var table = existing ?? await ReadAheadAsync(text => CsvReader.ProposeAsync(text, options, context.Cancellation));
+        var table =
+            existing ?? await ReadAheadAsync(text => CsvReader.ProposeAsync(text, options, context.Cancellation));
         IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options);
         var total = await CheckAsync(ReaderOf);
         if (existing is null)

@@ -159,7 +159,16 @@ internal static class ImportCommand
                     var isCsv = parsed.GetValue(format) is { } stated
                         ? stated is ImportFormat.Csv
                         : csv is not (null, false, null) || LooksLikeCsv(name, source);
-                    var import = new FileImport(context, client, plan with { Batches = isCsv || parsed.GetValue(batch) }, source, canRewind: name != "-" && source.CanSeek);
+                    var import = new FileImport(
+                        context,
+                        client,
+                        plan with
+                        {
+                            Batches = isCsv || parsed.GetValue(batch),
+                        },
+                        source,
+                        canRewind: name != "-" && source.CanSeek
+                    );
                     return isCsv ? await import.CsvAsync(csv) : await import.JsonAsync(parsed.GetValue(format));
                 },
                 static options => options with { GatherWrites = true }

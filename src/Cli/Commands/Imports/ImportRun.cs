@@ -159,7 +159,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         for (var hasMore = true; hasMore; )
         {
             var batch = new List<ImportedRow>();
-            for (var bytes = 0; batch.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync()); )
+            for (
+                var bytes = 0;
+                batch.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync());
+
+            )
             {
                 batch.Add(next.Current);
                 bytes += next.Current.Key.Length + next.Current.Value.Length;

@@ -29,7 +29,9 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
     {
         var file = await CsvFile.OpenAsync(text, options.Key ?? CsvCell.KeyHeading([]), cancellation);
         var values = new CsvValues(file.Separator, options.Mark);
-        var places = Enumerable.Range(0, file.Headings.Length).Where(at => at != file.KeyAt && file.Headings[at].Length > 0);
+        var places = Enumerable
+            .Range(0, file.Headings.Length)
+            .Where(at => at != file.KeyAt && file.Headings[at].Length > 0);
         var found = places.Select(static at => (At: at, Column: (Column?)null, HasEmpty: false)).ToArray();
         await foreach (var record in file.ReadAsync(cancellation).Where(static record => record.Error is null))
         {
@@ -83,7 +85,9 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
 
             json.WriteEndObject();
             await json.FlushAsync(cancellation);
-            var value = table.Columns is null ? Encoding.UTF8.GetBytes(cells[places[0].At] ?? "") : buffer.WrittenSpan.ToArray();
+            var value = table.Columns is null
+                ? Encoding.UTF8.GetBytes(cells[places[0].At] ?? "")
+                : buffer.WrittenSpan.ToArray();
             yield return new ImportedRow(line, cells[file.KeyAt] ?? "", value) { IsObject = true, Error = error };
         }
     }

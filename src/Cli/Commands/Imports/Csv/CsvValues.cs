@@ -85,7 +85,10 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
     internal static JsonTokenType KindOf(string text)
     {
         // Most text ends here, which spares it an exception.
-        if (text.AsSpan().Trim() is not (['{' or '[' or '"' or '-' or (>= '0' and <= '9'), ..] or "true" or "false" or "null"))
+        if (
+            text.AsSpan().Trim()
+            is not (['{' or '[' or '"' or '-' or (>= '0' and <= '9'), ..] or "true" or "false" or "null")
+        )
         {
             return JsonTokenType.None;
         }
@@ -116,7 +119,11 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
     private string? NumberOf(string text)
     {
         // Where semicolons separate cells, points often separate thousands.
-        if (mark is DecimalMark.Comma ? text.Contains('.') : mark is null && separator == ';' && Thousands().IsMatch(text))
+        if (
+            mark is DecimalMark.Comma
+                ? text.Contains('.')
+                : mark is null && separator == ';' && Thousands().IsMatch(text)
+        )
         {
             return null;
         }
