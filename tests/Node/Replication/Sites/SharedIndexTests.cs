@@ -16,8 +16,9 @@ public sealed class SharedIndexTests
         await ShareAsync($$"""{"columns":[{{Column}}],"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
         await us.IndexAsync("s", unique: false, "s");
         await eu.SetAsync("gone", """{"s":"0"}""");
-        await eu.SetAsync("a", $$"""{"s":"3{{new string('x', 5000)}}"}""");
-        await MeetAsync(eu, us);
+        var longRow = $$"""{"s":"3{{new string('x', 5000)}}"}""";
+        await eu.SetAsync("a", longRow);
+        await us.SeesAsync("a", longRow);
 
         await CutAsync(eu, us);
         await us.SetAsync("b", """{"s":"4"}""");
@@ -25,7 +26,7 @@ public sealed class SharedIndexTests
         await eu.SetAsync("b", """{"s":"1"}""");
         await eu.SetAsync("gone", null);
         await LinkAsync(eu, us);
-        await MeetAsync(eu, us);
+        await us.SeesAsync("gone", null);
 
         Assert.Equal("b c a", await us.KeysAsync("index=s"));
         await us.AssertVerifiedAsync("s");
