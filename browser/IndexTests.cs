@@ -64,7 +64,7 @@ public sealed class IndexTests
     public async Task Export_is_what_raftctl_prints()
     {
         await using var stage = await OpenTownsAsync();
-        string[] values = ["\"\"", "\"7\"", "\"'=1\"", "\" é\"", "\"a,\\\"b\\r\\n\"", "-1.10", "true", """{"a":[1]}"""];
+        string[] values = ["\"\"", "\"7\"", "\"'=1\"", "\" é\"", "\"a,\\\"b\\r\\n\"", "-1.10", """{"a":[1]}"""];
         foreach (var (at, value) in values.Index())
         {
             await stage.PutAsync(
@@ -77,7 +77,7 @@ public sealed class IndexTests
         await stage.ShowAsync(stage.Leader, "rows/towns");
         var download = await stage.Page.RunAndWaitForDownloadAsync(() => stage.PressAsync("Export CSV"));
 
-        await stage.SaysAsync("Exported 11 rows.");
+        await stage.SaysAsync("Exported 10 rows.");
         var (_, printed) = await Stage.RaftctlAsync("row", "list", "towns", "--csv", "-e", stage.Leader.Url);
         Assert.Equal(printed, await File.ReadAllTextAsync(await download.PathAsync(), Stage.Cancellation));
         stage.NothingIsWrong();

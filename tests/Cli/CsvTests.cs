@@ -140,8 +140,8 @@ public sealed class CsvTests : IAsyncLifetime
         foreach (var (at, text) in values.Concat(numbers).Append("[true]").Index())
         {
             var key = Uri.EscapeDataString(at > 0 && at < texts.Length ? texts[at] : $"k{at}");
-            var row =
-                $$"""{"key":{{values[at % values.Length]}},"n":{{numbers[at % 4]}},"any":{{text}},"o":{"a":{{text}} } }""";
+            var named = values[at % values.Length];
+            var row = $$"""{"key":{{named}},"n":{{numbers[at % 4]}},"any":{{text}},"o":{"a":{{text}} } }""";
             Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/tables/a/rows/{key}", row)).Status);
         }
 

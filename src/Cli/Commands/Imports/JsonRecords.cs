@@ -158,7 +158,7 @@ internal sealed class JsonRecords(Stream file)
         {
             // An error at the very start suggests that the file is not JSON at all.
             var hint = malformed is { LineNumber: 0, BytePositionInLine: <= 1 }
-                ? """. Rows are read from JSON, as {"key":"a","value":"1"}: convert YAML and the like first, or say --format csv"""
+                ? """. Rows are read from JSON, as {"key":"a","value":"1"}: convert YAML first, or say --format csv"""
                 : "";
             throw new InvalidDataException(JsonErrorText.Of(malformed) + hint, malformed);
         }
