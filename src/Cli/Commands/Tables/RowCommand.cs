@@ -259,7 +259,7 @@ internal static class RowCommand
                     var rows = Rows(context, client, table);
                     if (context.Parsed.GetValue(csv))
                     {
-                        return context.Json || range.Counts(context.Parsed)
+                        return await context.Json || range.Counts(context.Parsed)
                             ? throw new ArgumentException("--csv goes with neither --json nor --count.")
                             : CsvListing.PrintAsync(context, client, rows.Name, query, options);
                     }
