@@ -259,9 +259,9 @@ internal static class RowCommand
                     var rows = Rows(context, client, table);
                     if (context.Parsed.GetValue(csv))
                     {
-                        return await context.Json || range.Counts(context.Parsed)
+                        return context.Json || range.Counts(context.Parsed)
                             ? throw new ArgumentException("--csv goes with neither --json nor --count.")
-                            : CsvListing.PrintAsync(context, client, rows.Name, query, options);
+                            : await CsvListing.PrintAsync(context, client, rows.Name, query, options);
                     }
 
                     return range.Counts(context.Parsed)
