@@ -100,7 +100,7 @@ internal sealed partial class Gossip
     /// </list>
     /// </summary>
     private static bool MayHaveOldRows(LocalReplica replica) =>
-        replica.Tables.States.ContainsValue(Completeness.Complete) || (!replica.HasNeverMetPeer && HasAnyRow(replica));
+        replica.Tables.States.ContainsValue(Completeness.Complete) || (!replica.Identity.HasNeverMetPeer && HasAnyRow(replica));
 
     /// <summary>
     /// Starts to use the folder of <see cref="FormerHistory"/>, once <c>FolderGuard</c> has dropped the tables that the
@@ -171,7 +171,7 @@ internal sealed partial class Gossip
 
         if (IsFirstPeerContactStored(snapshot))
         {
-            await local.Open().RecordPeerMetAsync();
+            await local.Open().Identity.RecordPeerMetAsync();
         }
     }
 
@@ -181,7 +181,7 @@ internal sealed partial class Gossip
     /// which <see cref="HasMissedDeletes"/> takes for a rollback.
     /// </summary>
     private bool IsFirstPeerContactStored(Snapshot stored) =>
-        _hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(stored, _current);
+        _hasReceivedFrame && local.Open().Identity.HasNeverMetPeer && ReferenceEquals(stored, _current);
 
     /// <summary>
     /// Completes when the folder has stored the id of its history. Without that id, the folder's rows would outlive a

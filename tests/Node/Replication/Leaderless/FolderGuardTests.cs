@@ -172,7 +172,7 @@ public sealed class FolderGuardTests
         await copies[2].PutAsync("late", "3", _all);
         await Eventually.HoldsAsync(
             "n2 has kept the mark",
-            () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0
+            () => copies[2].Node.Local.Open().FindMetadata(MetadataKeys.PeerMarks).Length > 0
         );
         await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
         await setBack();

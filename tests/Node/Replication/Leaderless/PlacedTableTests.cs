@@ -50,11 +50,11 @@ public sealed class PlacedTableTests
         await using var cluster = await TestPlacement.StartAsync(nodes: 1, members: 1, n: 1);
         await cluster[1].PutAsync("k", "1");
         var (copy, partitions) = (cluster[1].Node.Local.Open(), Partitions.Of(cluster[1].Table).ToList());
-        Assert.NotEqual(0, partitions.Sum(copy.WriteCountOf));
+        Assert.NotEqual(0, partitions.Sum(copy.WriteCounts.Of));
 
         cluster[1].Drop();
 
-        await Eventually.HoldsAsync("the counts are gone", () => partitions.Sum(copy.WriteCountOf) == 0);
+        await Eventually.HoldsAsync("the counts are gone", () => partitions.Sum(copy.WriteCounts.Of) == 0);
     }
 
     [Fact]

@@ -377,7 +377,7 @@ public sealed class SpaceReclaimerTests
             await node.PutAsync(key, $$"""{"a":"{{Convert.ToBase64String(bytes)}}"}""", ttlMs: ttlMs);
         }
 
-        node.Node.Local.Open().FlushAndTruncateLog();
+        node.Node.Local.Open().Files.FlushAndTruncateLog();
         Assert.True(node.StoreBytes > 19 * Large);
         return keys;
     }

@@ -166,7 +166,7 @@ internal sealed partial class HintedRowDelivery
         //   its next write would replace the removed versions without having seen them.
         // - The current generation, say 7, as the last one in which this node had hinted rows. Tombstone sweeps ask for
         //   it, because a hinted row that is still in flight could bring a deleted one back.
-        await replica.RecordRemovalAsync(partition, generation);
+        await replica.Identity.RecordRemovalAsync(partition, generation);
         await replica.ApplyAsync([
             .. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored))),
         ]);

@@ -42,7 +42,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// Everything that can give this node hinted rows: a change of the tables, layouts or members, or a write to any
     /// placed table. While these stay the same, a pass that found no such rows need not be repeated.
     /// </summary>
-    private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().PlacedWriteCount);
+    private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().WriteCounts.Total);
 
     /// <summary>
     /// Serves <see cref="ReplicaRequestKind.HintedRows"/>, by which another node asks when this one last had rows of a
@@ -55,7 +55,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// </remarks>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
-            BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.LastRemovalGeneration(partition))
+            BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.Identity.LastRemovalGeneration(partition))
         );
 
     /// <summary>
@@ -85,7 +85,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             }
 
             // Skip a table that had no hinted rows, and has neither other owners nor new writes since.
-            var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCountOf(table.Created));
+            var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCounts.Of(table.Created));
             if (tableInputs != state.InputsWhenEmpty)
             {
                 var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop);
@@ -117,7 +117,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         var remaining = 0;
         foreach (var partition in Partitions.Of(table))
         {
-            var writeCount = replica.WriteCountOf(partition);
+            var writeCount = replica.WriteCounts.Of(partition);
             var replicaSet = services.ReplicasOf(partition);
             if (!NeedsCheck(state, partition, replicaSet, writeCount))
             {

@@ -91,7 +91,7 @@ internal sealed partial class LeaderlessRows
     /// </remarks>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {
-        var usual = replica.OriginOf(StorageKeys.PartitionOf(storageKey));
+        var usual = replica.Identity.OriginOf(StorageKeys.PartitionOf(storageKey));
 
         // Mixing in the process's random id gives an origin that no earlier process has used.
         return services.Witnesses.MayBeRolledBack ? usual ^ _processId : usual;

@@ -179,7 +179,7 @@ internal sealed class AbandonedRows(
         // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
         // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
         // tombstone sweeps until when this node had rows of the partition.
-        await replica.RecordRemovalAsync(partition, gossip.State.Generation);
+        await replica.Identity.RecordRemovalAsync(partition, gossip.State.Generation);
         foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
         {
             stop.ThrowIfCancellationRequested();

@@ -121,7 +121,7 @@ internal sealed partial class FolderGuard
     {
         var isOnlyVoterAfterRecovery = WasRecovered && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 };
         return isOnlyVoterAfterRecovery
-            ? replica.StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run))
+            ? replica.StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Identity.Mark.Run))
             : Task.CompletedTask;
     }
 

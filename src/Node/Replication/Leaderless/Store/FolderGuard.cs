@@ -44,7 +44,7 @@ internal sealed partial class FolderGuard(
         new FrameSender(
             options.Node,
             nodes.HistoryId,
-            SenderMark: local.Open().Mark,
+            SenderMark: local.Open().Identity.Mark,
             ReceiverMark: node is null ? default : _peerMarks.Of(node),
             Lineage
         ).EncodeAfter(gossip.Encoded);
@@ -83,7 +83,7 @@ internal sealed partial class FolderGuard(
         var replica = local.Open();
         if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
         {
-            var isRenewed = await replica.RenewAsync(sender.ReceiverMark);
+            var isRenewed = await replica.Identity.RenewAsync(sender.ReceiverMark);
             // The cached layouts know this disk by its old id.
             layouts.Reset();
             if (isRenewed)
@@ -119,7 +119,7 @@ internal sealed partial class FolderGuard(
     /// recovered the cluster from this very folder, that loss was accepted, so such an older mark does not count.
     /// </summary>
     private static bool ProvesRollback(LocalReplica replica, FolderMark mark) =>
-        replica.IsBehindMark(mark) && !PredatesRecoveryFromThisFolder(replica, mark);
+        replica.Identity.IsBehindMark(mark) && !PredatesRecoveryFromThisFolder(replica, mark);
 
     /// <summary>
     /// Splits a frame's prefix into the gossip state and the sender. The state usually equals this node's, and then

@@ -126,7 +126,7 @@ internal sealed partial class LocalReplicaManager(
     private LocalReplica OpenAndPrepare()
     {
         var replica = OpenFolder();
-        if (replica.CopiedFrom is { } other)
+        if (replica.Identity.CopiedFrom is { } other)
         {
             LogCopied(logger, other);
         }

@@ -1,10 +1,22 @@
+using RaftCluster.StateMachine.Replicas;
+
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>
-/// The keys of the metadata entries that classes other than <see cref="LocalReplica"/> store in a replica's folder.
-/// </summary>
+/// <summary>The keys of the metadata that a replica stores beside its rows. They must not change.</summary>
 internal static class MetadataKeys
 {
+    public static readonly byte[] Tables = "tables"u8.ToArray();
+    public static readonly byte[] Gossip = "facts"u8.ToArray();
+    public static readonly byte[] Dropped = "dropped"u8.ToArray();
+    public static readonly byte[] PeerMarks = "marks"u8.ToArray();
+
+    // The state of ReplicaIdentity. The value of NeverMetPeer is one byte: 1 at first, and then 0.
+    public static readonly byte[] Origin = "origin"u8.ToArray();
+    public static readonly byte[] Runs = "runs"u8.ToArray();
+    public static readonly byte[] FirstRun = "born"u8.ToArray();
+    public static readonly byte[] Node = "node"u8.ToArray();
+    public static readonly byte[] NeverMetPeer = "unheard"u8.ToArray();
+
     /// <summary>The announced retries of <see cref="AttemptLog"/>.</summary>
     public static readonly byte[] Retries = "repeats"u8.ToArray();
 
@@ -19,4 +31,8 @@ internal static class MetadataKeys
     /// <see cref="FolderGuard"/>.
     /// </summary>
     public static readonly byte[] Recovered = "recovered"u8.ToArray();
+
+    /// <summary>A table's layout is stored with the metadata of its first partition.</summary>
+    public static byte[] LayoutOf(long table) =>
+        [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, number: 0)), .. "layout"u8];
 }

@@ -60,7 +60,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
             }
         }
 
-        return local.Open().StorePeerMarksAsync(bytes.ToArray());
+        return local.Open().StoreMetadataAsync(MetadataKeys.PeerMarks, bytes.ToArray());
     }
 
     /// <summary>The marks, which are read from the folder on first use. Called under the lock.</summary>
@@ -68,7 +68,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
     {
         if (_marks is null)
         {
-            var reader = SpanReader.OfUntrusted(local.Open().StoredPeerMarks);
+            var reader = SpanReader.OfUntrusted(local.Open().FindMetadata(MetadataKeys.PeerMarks));
             _marks = new Dictionary<string, FolderMark>(StringComparer.Ordinal);
             while (reader.Remaining > 0)
             {

@@ -234,7 +234,7 @@ internal sealed class ReplicaMaintenance(
 
         // Forget what is cached about dropped tables and former members.
         services.Layouts.Prune(services.Tables);
-        replica.PruneWriteCounts(services.Tables.IsGone);
+        replica.WriteCounts.Prune(services.Tables.IsGone);
         delivery.Prune();
         antiEntropy.Prune();
     }

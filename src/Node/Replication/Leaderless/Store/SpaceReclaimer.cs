@@ -78,13 +78,13 @@ internal sealed class SpaceReclaimer
         }
 
         // A flush that hits a full disk is fatal to the store.
-        if (!replica.FileStore.CanFlush(options.FreeBytes()))
+        if (!replica.Files.Store.CanFlush(options.FreeBytes()))
         {
             return false;
         }
 
-        replica.FlushAndTruncateLog();
-        var isFinished = !shouldRewrite || replica.FileStore.ReclaimSpace(options.FreeBytes, isLow, stop);
+        replica.Files.FlushAndTruncateLog();
+        var isFinished = !shouldRewrite || replica.Files.Store.ReclaimSpace(options.FreeBytes, isLow, stop);
 
         // A flush alone deals only with the removed keys. The other garbage still counts toward the next rewrite.
         _garbageAtLastReclaim =
@@ -110,7 +110,7 @@ internal sealed class SpaceReclaimer
             : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
         // RawBytes is the size of the store before compression, like the counters.
         var divisor = isLow ? GainDivisorWhenLow : GainDivisor;
-        return gainBytes >= MinGarbageBytes && gainBytes >= replica.FileStore.RawBytes / divisor;
+        return gainBytes >= MinGarbageBytes && gainBytes >= replica.Files.Store.RawBytes / divisor;
     }
 
     /// <summary>Queries the replica's store; 0 if it is not open.</summary>
@@ -118,7 +118,7 @@ internal sealed class SpaceReclaimer
     {
         try
         {
-            return _services.Local.Current is { } replica ? query(replica.FileStore) : 0;
+            return _services.Local.Current is { } replica ? query(replica.Files.Store) : 0;
         }
         catch (ObjectDisposedException)
         {

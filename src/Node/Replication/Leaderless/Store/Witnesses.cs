@@ -56,7 +56,7 @@ internal sealed class Witnesses(
     /// The witnesses that may not know this replica's current mark. A background job exchanges marks with them.
     /// </summary>
     public IEnumerable<string> OutdatedWitnesses =>
-        WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
+        WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Identity.Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
     private IEnumerable<string> WitnessNodes => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
@@ -114,7 +114,7 @@ internal sealed class Witnesses(
     public async Task<bool> ExchangeMarksAsync(string node, CancellationToken stop)
     {
         // The mark is read first, so the frame carries this one or a later one.
-        var mark = local.Open().Mark;
+        var mark = local.Open().Identity.Mark;
 
         // Every frame carries the marks, so any request will do. No table has the id 0, so the witness rejects this
         // read at once. That rejection counts as a response.

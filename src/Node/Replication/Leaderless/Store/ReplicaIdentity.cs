@@ -1,0 +1,268 @@
+using System.Runtime.InteropServices;
+using System.Text;
+using RaftCluster.StateMachine.Replicas;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A replica's ids, and the metadata that detects a rollback of its folder. Each opening of the folder is a run. A mark
+/// says how far the replica has written: its disk (named by <see cref="Origin"/>), its run, and a position in its log.
+/// Other nodes remember the mark, and send it back to be checked.
+/// </summary>
+/// <remarks>
+/// A position alone would not do. For example, run 1 writes up to 500, and the folder is then rolled back to 400. Run 2
+/// opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the loss, because in this
+/// folder run 1 ended at 400.
+/// </remarks>
+internal sealed class ReplicaIdentity(
+    ReplicaFiles files,
+    ReplicaRecords records,
+    ReplicaWriter writer,
+    ReplicaEnvironment environment
+)
+{
+    /// <summary>How many of the most recent runs the folder remembers.</summary>
+    private const int MaxRuns = 32;
+
+    private const int RandomBitsOfRunId = 20;
+
+    /// <summary>The most recent runs, oldest first. The last is the current one.</summary>
+    private FolderRun[] _runs = [];
+
+    /// <summary>
+    /// When this disk came into use, as a run id. The runs of this node's earlier disks have no higher id.
+    /// </summary>
+    private ulong _firstRunId;
+
+    /// <summary>
+    /// This replica's random id, which has two uses: it identifies the disk, and it is the writer id in the stamps of
+    /// versions. A version claims that its writer has seen all its own earlier writes of the row. So the replica gets a
+    /// new id whenever it may have lost rows.
+    /// </summary>
+    public ulong Origin { get; private set; }
+
+    /// <summary>How far this replica has written. All of that is on disk.</summary>
+    public FolderMark Mark => new(Origin, _runs[^1].Id, records.LastRowWrite);
+
+    /// <summary>The other node whose folder this was until it was opened; null if it was not another's.</summary>
+    public string? CopiedFrom { get; private set; }
+
+    /// <summary>
+    /// Whether it has had no contact with another replica since it was created, so that all its rows are its own
+    /// writes. Such a folder is new, and <see cref="Gossip"/> must not mistake it for one that has missed deletes.
+    /// </summary>
+    public bool HasNeverMetPeer { get; private set; }
+
+    /// <summary>
+    /// Starts a run, when the folder is opened. A new replica also gets a fresh id, because this node's earlier disks
+    /// may have written rows that it does not have.
+    /// </summary>
+    public void StartRun()
+    {
+        var earlier = MemoryMarshal.Cast<byte, FolderRun>(files.FindMetadata(MetadataKeys.Runs)).ToArray();
+        _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), files.LastIndex)];
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChangeKind.Note, MetadataKeys.Runs, MemoryMarshal.AsBytes(_runs.AsSpan()));
+        if (files.FindMetadata(MetadataKeys.Origin) is not { } origin)
+        {
+            origin = NewOrigin();
+            entry.Add(ReplicaChangeKind.Note, MetadataKeys.Origin, origin);
+            entry.Add(ReplicaChangeKind.Note, MetadataKeys.NeverMetPeer, [1]);
+        }
+
+        // A new folder lacks this too, and so does one that an older release has created.
+        if (files.FindMetadata(MetadataKeys.FirstRun) is not { } firstRunId)
+        {
+            firstRunId = BitConverter.GetBytes(_runs[^1].Id);
+            entry.Add(ReplicaChangeKind.Note, MetadataKeys.FirstRun, firstRunId);
+        }
+
+        files.AppendAndApply(entry);
+        _firstRunId = BitConverter.ToUInt64(firstRunId);
+        Origin = BitConverter.ToUInt64(origin);
+        HasNeverMetPeer = files.FindMetadata(MetadataKeys.NeverMetPeer) is [1];
+    }
+
+#if CHAOS
+    /// <summary>A deliberate bug, which the chaos tests must detect: a replica that lost its rows keeps its id.</summary>
+    public void DeriveOriginFrom(string dataFolder) => Origin = ReplicaRecord.HashOf(Encoding.UTF8.GetBytes(dataFolder));
+#endif
+
+    /// <summary>
+    /// Makes the folder a node's own. A copy of another node's continues as a new disk, because two replicas with one
+    /// origin would take each other's writes for their own.
+    /// </summary>
+    public void Claim(string node)
+    {
+        var owner = files.FindMetadata(MetadataKeys.Node) is { } name ? Encoding.UTF8.GetString(name) : null;
+        if (owner == node)
+        {
+            return;
+        }
+
+        if (owner is not null)
+        {
+            Renew(firstRunId: _runs[^1].Id);
+            CopiedFrom = owner;
+        }
+
+        files.StoreMetadata(MetadataKeys.Node, Encoding.UTF8.GetBytes(node));
+    }
+
+    /// <summary>
+    /// Whether the folder lacks writes from before a mark that this node once reported, and so was rolled back.
+    /// </summary>
+    public bool IsBehindMark(FolderMark mark)
+    {
+        if (mark.Disk != Origin)
+        {
+            // The mark is of another disk of this node. That is normal if this disk has replaced it. But if that disk
+            // is the newer one, an old folder has been put back, and the rows that the newer one wrote are missing.
+            var hasOtherDiskWritten = mark.Position > 0;
+            return hasOtherDiskWritten && IsAfterThisDiskBegan(mark.Run);
+        }
+
+        return mark.Position > EndOfRun(mark.Run);
+    }
+
+    /// <summary>Ends <see cref="HasNeverMetPeer"/>, on the disk.</summary>
+    public Task RecordPeerMetAsync() =>
+        writer.RunAsync(() =>
+        {
+            files.StoreMetadata(MetadataKeys.NeverMetPeer, [0]);
+            HasNeverMetPeer = false;
+        });
+
+    /// <summary>
+    /// Continues after a rollback as a new disk that has the old one's rows. It counts for no read until it is
+    /// refilled, and gets new writer ids (origins), so that no stamp claims to have seen the lost writes.
+    /// </summary>
+    /// <param name="mark">The mark that it lacks. Nothing happens if it was already renewed for that.</param>
+    /// <returns>Whether this call has renewed it.</returns>
+    public async Task<bool> RenewAsync(FolderMark mark)
+    {
+        var isRenewed = false;
+        await writer.RunAsync(RenewIfStillBehind);
+        return isRenewed;
+
+        void RenewIfStillBehind()
+        {
+            isRenewed = IsBehindMark(mark);
+            if (isRenewed)
+            {
+                // The new disk must not seem older than any run of the old one, even if the clock went back. Otherwise
+                // IsBehindMark would take the old disk's marks for another rollback.
+                Renew(firstRunId: Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
+            }
+        }
+    }
+
+    /// <summary>
+    /// The origin with which the replica stamps versions in a partition. A stamp claims that its writer has seen all
+    /// earlier writes of that origin to the row. That is no longer true once rows of the partition were removed here,
+    /// so it then gets a new origin, which <see cref="RecordRemovalAsync"/> stores.
+    /// </summary>
+    public ulong OriginOf(long partition)
+    {
+#if CHAOS
+        // A deliberate bug, which the chaos tests must detect: a partition keeps its origin after a removal.
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.OriginOutlivesPartition))
+        {
+            return Origin;
+        }
+#endif
+        return files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
+            ? BitConverter.ToUInt64(metadata)
+            : Origin;
+    }
+
+    /// <summary>
+    /// The generation (the counter of tombstone sweeps) in which it last removed hinted rows of a partition; -1 for
+    /// never.
+    /// </summary>
+    public long LastRemovalGeneration(long partition) =>
+        files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
+            ? BitConverter.ToInt64(metadata, sizeof(ulong))
+            : -1;
+
+    /// <summary>
+    /// Records that hinted rows of a partition (ones that this node does not own) are about to be removed, and
+    /// generates a new origin for it. The metadata is <c>origin:u64, generation:i64</c>.
+    /// </summary>
+    public Task RecordRemovalAsync(long partition, long generation) =>
+        writer.RunAsync(() =>
+            files.StoreMetadata(StorageKeys.MetadataKeyOf(partition), [.. NewOrigin(), .. BitConverter.GetBytes(generation)])
+        );
+
+    private bool IsAfterThisDiskBegan(ulong runId) => runId > Volatile.Read(ref _firstRunId);
+
+    /// <summary>
+    /// The position at which a run ended in this folder's log: where the next run was opened, or the last write for the
+    /// current run.
+    /// </summary>
+    /// <remarks>
+    /// For a run that is not listed, it is where the oldest listed one was opened, say at 100. There are two such
+    /// cases. A run that is merely too old for the list wrote up to 100 at most, so its mark passes. A run that a
+    /// rollback has erased wrote beyond 100, so its mark reveals the rollback.
+    /// </remarks>
+    private long EndOfRun(ulong runId)
+    {
+        // For an unknown run, FindIndex gives -1, so the next one is the oldest.
+        var next = Array.FindIndex(_runs, run => run.Id == runId) + 1;
+        return next < _runs.Length ? _runs[next].OpenedAt : records.LastRowWrite;
+    }
+
+    /// <summary>A new random id for a disk or a writer, in 8 bytes.</summary>
+    private byte[] NewOrigin() => BitConverter.GetBytes(environment.NextId());
+
+    /// <summary>The time in milliseconds, followed by random bits, so that later runs have higher ids.</summary>
+    private ulong NewRunId()
+    {
+        var nowMs = environment.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+        return (ulong)((nowMs << RandomBitsOfRunId) | environment.Random.NextInt64(1 << RandomBitsOfRunId));
+    }
+
+    /// <summary>
+    /// Turns the replica into a new disk, in one log entry: it gets new origins, and all its tables become incomplete.
+    /// </summary>
+    private void Renew(ulong firstRunId)
+    {
+        var origin = NewOrigin();
+        var entry = new ReplicaEntry();
+        entry.Add(ReplicaChangeKind.Note, MetadataKeys.Origin, origin);
+        entry.Add(ReplicaChangeKind.Note, MetadataKeys.FirstRun, BitConverter.GetBytes(firstRunId));
+        foreach (var table in records.Tables.States.Keys)
+        {
+            RenewPartitionOrigins(table, entry);
+        }
+
+        records.StoreWithTablesIncomplete(entry);
+        Volatile.Write(ref _firstRunId, firstRunId);
+        Origin = BitConverter.ToUInt64(origin);
+    }
+
+    /// <summary>
+    /// Adds new origins for a table's partitions to the entry. A partition usually stamps its writes with the replica's
+    /// origin, which the caller replaces. But one from which hinted rows were removed has an origin of its own, which
+    /// must be replaced too. Only such a partition has metadata: <c>origin:u64, generation:i64</c>.
+    /// </summary>
+    private void RenewPartitionOrigins(long table, ReplicaEntry entry)
+    {
+        // A table without a layout is a single partition with the table's id. For a placed one, try every number.
+        var partitions = files.FindMetadata(MetadataKeys.LayoutOf(table)) is null
+            ? [table]
+            : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
+        foreach (var name in partitions.Select(StorageKeys.MetadataKeyOf))
+        {
+            if (files.FindMetadata(name) is { } metadata)
+            {
+                // The generation stays as it is.
+                entry.Add(ReplicaChangeKind.Note, name, [.. NewOrigin(), .. metadata.AsSpan(sizeof(ulong))]);
+            }
+        }
+    }
+
+    /// <summary>One time that the folder was opened, with the last entry that its log had then.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    private readonly record struct FolderRun(ulong Id, long OpenedAt);
+}
