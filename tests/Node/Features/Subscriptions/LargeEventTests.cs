@@ -149,7 +149,7 @@ public sealed class LargeEventTests
             "a take that waits",
             () =>
                 Task.FromResult(
-                    keeper.TryFind("s", out var found) && found!.Change(static ledger => ledger.LastClaim) > 0
+                    keeper.TryFind("s", out var found) && found!.Ledger.Change(static ledger => ledger.LastClaim) > 0
                 )
         );
 

@@ -42,7 +42,7 @@ internal static class SubscriptionRequests
             name,
             (subscription, cancellation) =>
             {
-                subscription.Change(static ledger => ledger.PauseFor("it was paused on request"));
+                subscription.Ledger.Change(static ledger => ledger.PauseFor("it was paused on request"));
                 return SaveChangeAsync(request, subscription, cancellation);
             },
             confirmsLeadership: true
@@ -74,7 +74,7 @@ internal static class SubscriptionRequests
                     }
                 }
 
-                subscription.Change(static ledger => ledger.Resume());
+                subscription.Ledger.Change(static ledger => ledger.Resume());
                 return await SaveChangeAsync(request, subscription, cancellation);
             },
             confirmsLeadership: true
@@ -86,7 +86,7 @@ internal static class SubscriptionRequests
             request,
             name,
             async (subscription, cancellation) =>
-                await subscription.ReplayLettersAsync(cancellation) switch
+                await subscription.Saver.ReplayLettersAsync(cancellation) switch
                 {
                     true => await SaveChangeAsync(request, subscription, cancellation),
                     false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
@@ -104,7 +104,7 @@ internal static class SubscriptionRequests
             {
                 // From here on, a timeout must be reported as an unknown outcome.
                 request.MayBeApplied = true;
-                return await subscription.DiscardLettersAsync(cancellation)
+                return await subscription.Saver.DiscardLettersAsync(cancellation)
                     ? await SaveAndGetStatusAsync(subscription, cancellation)
                     : null;
             }
@@ -138,7 +138,7 @@ internal static class SubscriptionRequests
             var from = default(EventPosition);
             return after is not null && subscription.Ids.Read(after, out from) is { } error
                 ? new Result.Rejected(Problem.Malformed("after", $"after {error}"))
-                : ReadLetters(request.Node, subscription, from.Next, max, memory ??= subscription.ReserveForLetters());
+                : ReadLetters(request.Node, subscription, from.Next, max, memory ??= subscription.Letters.Reserve());
         }
     }
 
@@ -238,9 +238,9 @@ internal static class SubscriptionRequests
     )
     {
         // First read the events of all applied revisions, so that the status includes them.
-        await subscription.CatchUpAsync(cancellation);
+        await subscription.Filler.CatchUpAsync(cancellation);
         var status = subscription.GetStatus();
-        return await subscription.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
+        return await subscription.Saver.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
     }
 
     // Saves a change that the request has made to the ledger (the subscription's state in memory), and returns the

@@ -57,8 +57,8 @@ internal static class WorkerRequests
 
             // A subscription with workers may use more memory, so record this one before CatchUpAsync reads the newest
             // events. That record expires, so each pass of the loop renews it.
-            subscription.Change(static ledger => ledger.RecordWorker());
-            await subscription.CatchUpAsync(cancellation);
+            subscription.Ledger.Change(static ledger => ledger.RecordWorker());
+            await subscription.Filler.CatchUpAsync(cancellation);
 
             // Try to claim events, and wait for some until the time is up. Stop if the worker has disconnected, or the
             // next event would be claimed for nobody. A follower that forwarded the request passes that on.
@@ -66,7 +66,7 @@ internal static class WorkerRequests
             {
                 // If the step is being tried again, an earlier attempt's events may still hold memory.
                 claimed?.Dispose();
-                subscription.Change(static ledger => ledger.RecordWorker());
+                subscription.Ledger.Change(static ledger => ledger.RecordWorker());
                 claimed = subscription.Claim(max);
                 if (claimed is not null)
                 {
@@ -75,7 +75,7 @@ internal static class WorkerRequests
                 }
 
                 // A lost subscription needs history that was dropped, so no event will come until it is replayed.
-                if (subscription.IsLost && subscription.GetStatus() is { State: SubscriptionState.Lost } lost)
+                if (subscription.Ledger.IsLost && subscription.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
@@ -145,8 +145,8 @@ internal static class WorkerRequests
 
             // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
             // all verdicts or none. The result is an event that the claim does not hold; null on success.
-            var unclaimed = subscription.Change(ledger =>
-                verdicts.Find(verdict => verdict.IsDone && subscription.IsDead(ledger, verdict.Position))?.Position
+            var unclaimed = subscription.Ledger.Change(ledger =>
+                verdicts.Find(verdict => verdict.IsDone && subscription.Letters.IsDead(ledger, verdict.Position))?.Position
                 ?? ledger.Settle(claim, verdicts, out open)
             );
             if (unclaimed is { } position)
@@ -160,7 +160,7 @@ internal static class WorkerRequests
 
             // The verdicts are applied in memory. If the request fails from here on, its outcome is unknown.
             request.MayBeApplied = true;
-            return await subscription.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
+            return await subscription.Saver.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
     }
 
@@ -195,7 +195,7 @@ internal static class WorkerRequests
             }
 
             // Extend returns how many events the claim holds, which is 0 if it has ended.
-            return subscription.Change(ledger => ledger.Extend(claim)) is > 0 and var open
+            return subscription.Ledger.Change(ledger => ledger.Extend(claim)) is > 0 and var open
                 ? new ClaimUpdated(claim, open, subscription.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
@@ -220,15 +220,15 @@ internal static class WorkerRequests
         CancellationToken cancellation
     )
     {
-        if (!await subscription.SaveAsync(cancellation))
+        if (!await subscription.Saver.SaveAsync(cancellation))
         {
-            subscription.Change(ledger => ledger.Release(delivery.Claim));
+            subscription.Ledger.Change(ledger => ledger.Release(delivery.Claim));
             return null;
         }
 
         // The claim's time starts now. Extend returns how many events it holds. That is 0 if it expired during a slow
         // save, and another worker may have the events.
-        return subscription.Change(ledger => ledger.Extend(delivery.Claim)) > 0
+        return subscription.Ledger.Change(ledger => ledger.Extend(delivery.Claim)) > 0
             ? new EventsTaken(delivery, subscription.Definition.ClaimFor, IsPaused: false)
             : null;
     }
@@ -256,7 +256,7 @@ internal static class WorkerRequests
 
     // Claims are numbered in ascending order, so one beyond the last was never given.
     private static Result.Rejected? RejectUnknownClaim(Subscription subscription, long claim) =>
-        claim > subscription.Change(static ledger => ledger.LastClaim)
+        claim > subscription.Ledger.Change(static ledger => ledger.LastClaim)
             ? Conflict($"subscription '{subscription.Name}' has never given claim {claim}")
             : null;
 

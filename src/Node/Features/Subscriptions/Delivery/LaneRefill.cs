@@ -17,9 +17,9 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     private EventReader? _reader;
 
     bool IEventSink.IsFull =>
-        subscription.WithLedger(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
+        subscription.Ledger.Use(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
 
-    EventPosition IEventSink.NextNeeded => subscription.WithLedger(static ledger => ledger.Window.Parked.Reached);
+    EventPosition IEventSink.NextNeeded => subscription.Ledger.Use(static ledger => ledger.Window.Parked.Reached);
 
     /// <summary>
     /// Continues the running refill, or starts one for the parked lanes that are empty, and reads a bounded number of
@@ -35,7 +35,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
             // The last refill has ended, and the next one starts at another position.
             _reader?.Dispose();
             _reader = null;
-            if (subscription.WithLedger(static ledger => ledger.Window.BeginRefill()) is not { } from)
+            if (subscription.Ledger.Use(static ledger => ledger.Window.BeginRefill()) is not { } from)
             {
                 return false;
             }
@@ -63,14 +63,10 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     }
 
     void IEventSink.Add(EventPosition position, EventMetadata metadata) =>
-        subscription.WithLedger(ledger =>
-        {
-            ledger.Window.Refill(position, metadata);
-            return true; // WithLedger needs a result, which is ignored.
-        });
+        subscription.Ledger.Use(ledger => ledger.Window.Refill(position, metadata));
 
     void IEventSink.ReadUpTo(EventPosition position) =>
-        subscription.Change(ledger => ledger.Window.RefilledUpTo(position));
+        subscription.Ledger.Change(ledger => ledger.Window.RefilledUpTo(position));
 
-    private bool IsRefilling() => subscription.WithLedger(static ledger => ledger.Window.Parked.IsRefilling);
+    private bool IsRefilling() => subscription.Ledger.Use(static ledger => ledger.Window.Parked.IsRefilling);
 }

@@ -16,7 +16,7 @@ internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSp
 /// <summary>
 /// The delivery state of one subscription on the leader: which events are claimed by whom, and what follows from a
 /// success or a failure. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and is not
-/// thread-safe: <see cref="Subscription"/> calls it under a lock, and saves it.
+/// thread-safe: <see cref="SharedLedger"/> calls it under a lock.
 /// </summary>
 /// <remarks>
 /// <see cref="Claim"/> hands events out under a numbered, temporary right. The number is positive for a worker, and

@@ -34,20 +34,12 @@ internal sealed record SubscriptionServices(
 }
 
 /// <summary>
-/// A running subscription on the leader, for one revision of its definition and one Raft term. It reads events from the
-/// change log into its <see cref="Ledger"/>, hands them to workers or to a push (a webhook), and saves its progress in
-/// the log. The ledger has the unfinished events (its window), with their claims and attempts. Thread-safe.
+/// A running subscription on the leader, for one revision of its definition and one Raft term. It hands the events of
+/// its <see cref="Ledger"/> to workers or to a push (a webhook). The ledger has the unfinished events (its window),
+/// with their claims and attempts. <see cref="Filler"/> reads them from the change log, and <see cref="Saver"/> writes
+/// the progress to the Raft log. Thread-safe.
 /// </summary>
-/// <remarks>
-/// This part loads the subscription and hands events out. Subscription.Reading.cs fills the window and reports the
-/// status, Subscription.Saving.cs writes to the log, and Subscription.Letters.cs prepares dead letters. Of their
-/// fields, this part uses <c>_isLost</c> (history that was not delivered yet is gone), <c>_waitsForCapacity</c> (the
-/// reader has stopped at a full window), <c>_saved</c> (the state at the last save) and <c>_letters</c> (the count and
-/// bytes of the dead letters). <c>WithLedger</c> reads the ledger under the lock <c>_gate</c>.
-/// </remarks>
-#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
-internal sealed partial class Subscription : IDeliveries
-#pragma warning restore CA1001
+internal sealed class Subscription : IDeliveries
 {
     /// <summary>A batch accepts no more events beyond this many bytes.</summary>
     public const int BatchBytes = 4 << 20;
@@ -60,17 +52,7 @@ internal sealed partial class Subscription : IDeliveries
 
     private readonly SubscriptionServices _services;
     private readonly SubscriptionRow _row;
-    private readonly SubscriptionProgress _start;
     private readonly PushSecrets? _secrets;
-    private readonly long _term;
-    private readonly CancellationTokenSource _stopped = new();
-    private readonly Lock _gate = new();
-    private readonly Ledger _ledger;
-    private readonly WindowBudget _windowBudget;
-
-    // The first signal wakes the callers that wait for events, and the second the task that reads them.
-    private readonly Signal _eventsReady = new();
-    private readonly Signal _readNeeded = new();
 
     // Pushes are claimed one at a time, since an event's length is known only when it is rendered.
     private readonly Lock _claiming = new();
@@ -83,36 +65,33 @@ internal sealed partial class Subscription : IDeliveries
     public Subscription(SubscriptionServices services, long term, SubscriptionRow row, IRowReader rows)
     {
         _services = services;
-        _term = term;
         _row = row;
         _secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
         Ids = new EventIds(services.Consensus.HistoryId, services.Hub.Store, Owner.HasOwnIds ? Name : null);
         var progress = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
-        _saved = new SavedState(progress.Reached, progress.Next, Version: 0);
-        _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
-        _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
+        var windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
         // The ledger uses the cluster's clock. With this node's wall clock, a retry timed after a jump ahead would wait
         // for as long as the jump.
-        _ledger = new Ledger(row.Definition, progress, services.Consensus.Clock, _windowBudget);
+        var ledger = new Ledger(row.Definition, progress, services.Consensus.Clock, windowBudget);
+        Ledger = new SharedLedger(ledger, windowBudget);
 
         // The ledger has the saved events now. Keep only the position, where the reader of the change log starts.
-        _start = progress with
-        {
-            Reached = _ledger.Window.NextNeeded,
-            Open = [],
-            Parked = [],
-        };
-        LoadLetters(rows);
-        services.LetterQuota.Track(Name, _letters);
-        FinishDeletedLetters();
+        var start = progress with { Reached = ledger.Window.NextNeeded, Open = [], Parked = [] };
+        Filler = new WindowFiller(this, Ledger, start, services);
+        Letters = new LetterKeeper(this, services);
+        Saver = new ProgressSaver(this, Letters, progress, term, services);
+        Upkeep = new SubscriptionUpkeep(this, services);
+        Letters.Load(rows);
         PauseIfInvalid(rows);
     }
 
     public string Name => _row.Name;
 
     public SubscriptionDefinition Definition => _row.Definition;
+
+    public ReadOnlySpan<byte> DefinitionJson => _row.Row.Value.Span;
 
     /// <summary>The revision of the definition.</summary>
     public long Revision => _row.Row.Revision;
@@ -121,20 +100,32 @@ internal sealed partial class Subscription : IDeliveries
 
     public SubscriptionOwner Owner { get; }
 
+    /// <summary>
+    /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
+    /// </summary>
+    public string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
+
     // Release 0.4.0 always adds that column, so the receivers of its subscriptions may rely on it.
     public bool HasKeyColumn => Definition.KeyColumn ?? Owner.IsOfStateVersion6;
 
     public EventIds Ids { get; }
 
+    public SharedLedger Ledger { get; }
+
+    public WindowFiller Filler { get; }
+
+    public LetterKeeper Letters { get; }
+
+    public ProgressSaver Saver { get; }
+
+    public SubscriptionUpkeep Upkeep { get; }
+
     /// <summary>
     /// Cancelled when this node no longer serves this instance. A caller must then look the subscription up again.
     /// </summary>
-    public CancellationToken Stopped => _stopped.Token;
+    public CancellationToken Stopped => Ledger.Stopped;
 
-    public bool IsPaused => WithLedger(static ledger => ledger.PauseReason is not null);
-
-    /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
-    public bool IsLost => WithLedger(_ => _isLost);
+    public bool IsPaused => Ledger.Use(static ledger => ledger.PauseReason is not null);
 
     private IStateMachine Store => _services.Hub.Store;
 
@@ -143,32 +134,28 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>Runs the tasks that read events, save progress and send webhooks, until <see cref="End"/>.</summary>
     public Task RunAsync(IPusher? pusher) =>
         Task.WhenAll(
-            RunSupervisedAsync(ReadAsync),
-            RunSupervisedAsync(SavePeriodicallyAsync),
+            RunSupervisedAsync(Filler.RunAsync),
+            RunSupervisedAsync(Upkeep.RunAsync),
             pusher is not null && Definition.Push is not null && _secrets is not null
                 ? RunSupervisedAsync(() => pusher.PushAsync(this, Stopped))
                 : Task.CompletedTask
         );
 
     /// <summary>Stops serving the subscription. No waiter's continuation runs inside this call.</summary>
-    public void End()
+    public void End() => Ledger.Stop();
+
+    public SubscriptionStatus GetStatus()
     {
-        _ = _stopped.CancelAsync();
-        lock (_gate)
-        {
-            _windowBudget.Dispose();
-        }
+        using var rows = Store.Read();
+        Ledger.CheckForLoss(rows);
+        PauseIfInvalid(rows);
+        return Ledger.Change(ledger => StatusBuilder.Of(this, ledger, rows, _services.Consensus.Clock.GetUtcNow()));
     }
 
     /// <summary>Waits until events are ready and there is memory for them, or the subscription is lost.</summary>
     /// <returns>False when the wait was cancelled first.</returns>
     public ValueTask<bool> WaitAsync(CancellationToken cancellation) =>
-        WaitToClaimAsync(() => _ledger.HasReady || _isLost, cancellation);
-
-    /// <summary>
-    /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
-    /// </summary>
-    public string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
+        WaitToClaimAsync(ledger => ledger.HasReady || Ledger.IsLost, cancellation);
 
     /// <summary>
     /// Claims the ready events for which there is memory; null for none. A worker's claim is valid once it is saved.
@@ -176,7 +163,7 @@ internal sealed partial class Subscription : IDeliveries
     public Delivery? Claim(int maxCount)
     {
         // A lost subscription hands out nothing.
-        var (claim, events) = Change(ledger => _isLost ? (0, []) : ledger.Claim(maxCount));
+        var (claim, events) = Ledger.Change(ledger => Ledger.IsLost ? (0, []) : ledger.Claim(maxCount));
         if (events.Count == 0)
         {
             return null;
@@ -194,7 +181,7 @@ internal sealed partial class Subscription : IDeliveries
         {
             // No consumer has seen these events, so they must not lose an attempt when the claim expires.
             memory.Dispose();
-            Change(ledger => ledger.Release(claim));
+            Ledger.Change(ledger => ledger.Release(claim));
             throw;
         }
 
@@ -203,8 +190,8 @@ internal sealed partial class Subscription : IDeliveries
         // attempt.
         if (rendered.Count < events.Count)
         {
-            Change(ledger => ledger.Release(claim, from: rendered.Count));
-            CheckForLoss(rows);
+            Ledger.Change(ledger => ledger.Release(claim, from: rendered.Count));
+            Ledger.CheckForLoss(rows);
         }
 
         if (rendered.Count == 0)
@@ -215,38 +202,6 @@ internal sealed partial class Subscription : IDeliveries
 
         return new Delivery(claim, rendered, memory);
     }
-
-    /// <summary>Changes the ledger under the lock, and wakes the waiters that can then continue.</summary>
-    public T Change<T>(Func<Ledger, T> change)
-    {
-        lock (_gate)
-        {
-            // Ends the claims that have expired, and makes the retries ready that are due.
-            _ledger.Advance();
-            var result = change(_ledger);
-            if (_ledger.HasReady)
-            {
-                _eventsReady.Raise();
-            }
-
-            // The reader continues if it stopped at a full window, or if it skipped the events of a blocked key that
-            // may now need them (see ParkedLanes).
-            if ((_waitsForCapacity || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
-            {
-                _readNeeded.Raise();
-            }
-
-            return result;
-        }
-    }
-
-    /// <inheritdoc cref="Change{T}"/>
-    public void Change(Action<Ledger> change) =>
-        Change(ledger =>
-        {
-            change(ledger);
-            return true;
-        });
 
     /// <summary>Returns why the subscription can't deliver with its current definition; null if it can.</summary>
     public string? FindDefinitionError(IRowReader rows)
@@ -274,16 +229,24 @@ internal sealed partial class Subscription : IDeliveries
             : null;
     }
 
+    public void PauseIfInvalid(IRowReader rows)
+    {
+        if (FindDefinitionError(rows) is { } error)
+        {
+            Ledger.Change(ledger => ledger.PauseFor(error));
+        }
+    }
+
     /// <summary>Waits until <see cref="TryNext"/> may have events for a webhook.</summary>
     /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
     public ValueTask<bool> WaitForNextAsync(CancellationToken cancellation) =>
-        WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasCapacityToPush, cancellation);
+        WaitToClaimAsync(ledger => ledger.HasReady && !Ledger.IsLost && HasCapacityToPush, cancellation);
 
     /// <summary>Records the outcome of a webhook request, whose bytes then no longer count as open.</summary>
     public void Report(Delivery delivery, DeliveryOutcome outcome)
     {
         _ = Interlocked.Add(ref _pushedBytes, -delivery.Bytes);
-        Change(ledger => ledger.Report(delivery.Claim, outcome));
+        Ledger.Change(ledger => ledger.Report(delivery.Claim, outcome));
     }
 
     /// <summary>Claims the events of one webhook request; null if none is ready, or too many bytes are open.</summary>
@@ -337,18 +300,8 @@ internal sealed partial class Subscription : IDeliveries
         };
     }
 
-    /// <summary>
-    /// Finishes the dead letters that the former leader was replaying, but that were deleted since. They are the ones
-    /// for which <see cref="LoadLetters"/> has found no metadata.
-    /// </summary>
-    private void FinishDeletedLetters()
-    {
-        var window = _ledger.Window;
-        window.Letters.Where(static letter => letter.Metadata is null).ToList().ForEach(window.Finish);
-    }
-
     /// <summary>Waits for the memory that the last claim lacked, if any, and then until events are ready.</summary>
-    private async ValueTask<bool> WaitToClaimAsync(Func<bool> isReady, CancellationToken cancellation)
+    private async ValueTask<bool> WaitToClaimAsync(Func<Ledger, bool> isReady, CancellationToken cancellation)
     {
         if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
         {
@@ -361,37 +314,7 @@ internal sealed partial class Subscription : IDeliveries
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        return await WaitUntilAsync(isReady, cancellation);
-    }
-
-    /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
-    private async ValueTask<bool> WaitUntilAsync(Func<bool> condition, CancellationToken cancellation)
-    {
-        while (!cancellation.IsCancellationRequested)
-        {
-            Task wakeUp;
-            lock (_gate)
-            {
-                if (Stopped.IsCancellationRequested || condition())
-                {
-                    return !Stopped.IsCancellationRequested;
-                }
-
-                wakeUp = _eventsReady.Next;
-            }
-
-            await wakeUp.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        return false;
-    }
-
-    private void PauseIfInvalid(IRowReader rows)
-    {
-        if (FindDefinitionError(rows) is { } error)
-        {
-            Change(ledger => ledger.PauseFor(error));
-        }
+        return await Ledger.WaitUntilAsync(isReady, cancellation);
     }
 
     /// <summary>
@@ -411,10 +334,7 @@ internal sealed partial class Subscription : IDeliveries
         }
 
         // Wake the waiters, so that they notice that the subscription has stopped.
-        lock (_gate)
-        {
-            _eventsReady.Raise();
-        }
+        Ledger.WakeWaiters();
 
         async Task RunAsync(CancellationToken stopped)
         {
@@ -430,15 +350,4 @@ internal sealed partial class Subscription : IDeliveries
             isDone = true;
         }
     }
-
-    [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]
-    private static partial void LogStopped(ILogger logger, string name, string state, string reason);
-
-    [LoggerMessage(
-        1453,
-        LogLevel.Warning,
-        "subscription {Name} delivers finished events again, because this leader "
-            + "has too little memory for its saved progress: give all voters the same memory"
-    )]
-    private static partial void LogForgotten(ILogger logger, string name);
 }

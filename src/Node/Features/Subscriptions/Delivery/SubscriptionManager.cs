@@ -139,8 +139,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
                 FindAll()
                     .Select(async subscription =>
                     {
-                        await subscription.CatchUpAsync(cancellation);
-                        _ = await subscription.SaveAsync(cancellation, savesPosition: true);
+                        await subscription.Filler.CatchUpAsync(cancellation);
+                        _ = await subscription.Saver.SaveAsync(cancellation, savesPosition: true);
                     })
             );
         }
@@ -188,7 +188,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
                 }
 
                 // All save at the same moment, so that they share an entry.
-                Served().ForEach(subscription => subscription.Tick(savesPosition: isCheckTick));
+                Served().ForEach(subscription => subscription.Upkeep.Tick(savesPosition: isCheckTick));
                 await Task.Delay(_tick, services.Time, leadershipEnded);
             }
         }

@@ -1,0 +1,158 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
+
+namespace RaftCluster.Node.Features.Subscriptions;
+
+/// <summary>
+/// A subscription's <see cref="Ledger"/> under a lock, for the requests and tasks that share it. It wakes those that a
+/// change lets continue.
+/// </summary>
+#pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
+internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventSink
+#pragma warning restore CA1001
+{
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _stopped = new();
+    private readonly Signal _eventsReady = new();
+
+    // Whether the reader stopped because the window was full.
+    private bool _waitsForCapacity;
+    private volatile bool _isLost;
+
+    /// <summary>Wakes the task that fills the window.</summary>
+    public Signal ReadNeeded { get; } = new();
+
+    public CancellationToken Stopped => _stopped.Token;
+
+    /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
+    public bool IsLost => _isLost;
+
+    bool IEventSink.IsFull => Use(static locked => locked.Window.IsFull);
+
+    EventPosition IEventSink.NextNeeded => Use(static locked => locked.Window.NextNeeded);
+
+    /// <summary>
+    /// Runs a function on the ledger under the lock. Unlike <see cref="Change{T}"/>, it neither handles timeouts nor
+    /// wakes waiters.
+    /// </summary>
+    public T Use<T>(Func<Ledger, T> read)
+    {
+        lock (_gate)
+        {
+            return read(ledger);
+        }
+    }
+
+    /// <inheritdoc cref="Use{T}"/>
+    public void Use(Action<Ledger> use)
+    {
+        lock (_gate)
+        {
+            use(ledger);
+        }
+    }
+
+    /// <summary>Changes the ledger under the lock, and wakes the waiters that can then continue.</summary>
+    public T Change<T>(Func<Ledger, T> change)
+    {
+        lock (_gate)
+        {
+            // Ends the claims that have expired, and makes the retries ready that are due.
+            ledger.Advance();
+            var result = change(ledger);
+            if (ledger.HasReady)
+            {
+                _eventsReady.Raise();
+            }
+
+            // The reader continues if it stopped at a full window, or if it skipped the events of a blocked key that
+            // may now need them (see ParkedLanes).
+            if ((_waitsForCapacity || ledger.Window.MayNeedRefill) && !ledger.Window.IsFull)
+            {
+                ReadNeeded.Raise();
+            }
+
+            return result;
+        }
+    }
+
+    /// <inheritdoc cref="Change{T}"/>
+    public void Change(Action<Ledger> change) =>
+        Change(locked =>
+        {
+            change(locked);
+            return true;
+        });
+
+    /// <summary>Whether the window has space. If not, the change that frees some raises <see cref="ReadNeeded"/>.</summary>
+    public bool HasCapacityToRead()
+    {
+        lock (_gate)
+        {
+            _waitsForCapacity = ledger.Window.IsFull;
+            return !_waitsForCapacity;
+        }
+    }
+
+    /// <summary>
+    /// Checks whether the history that it needs was dropped. A compaction may have raced with it, or was forced.
+    /// </summary>
+    public void CheckForLoss(IRowReader rows)
+    {
+        lock (_gate)
+        {
+            _isLost = !EventRenderer.HasRevision(rows, ledger.Window.Next);
+        }
+    }
+
+    /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
+    public async ValueTask<bool> WaitUntilAsync(Func<Ledger, bool> condition, CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested)
+        {
+            Task wakeUp;
+            lock (_gate)
+            {
+                if (Stopped.IsCancellationRequested || condition(ledger))
+                {
+                    return !Stopped.IsCancellationRequested;
+                }
+
+                wakeUp = _eventsReady.Next;
+            }
+
+            await wakeUp.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return false;
+    }
+
+    /// <summary>Makes the callers of <see cref="WaitUntilAsync"/> check their conditions again.</summary>
+    public void WakeWaiters()
+    {
+        lock (_gate)
+        {
+            _eventsReady.Raise();
+        }
+    }
+
+    /// <summary>Frees the window's memory. No waiter's continuation runs inside this call.</summary>
+    public void Stop()
+    {
+        _ = _stopped.CancelAsync();
+        lock (_gate)
+        {
+            budget.Dispose();
+        }
+    }
+
+    void IEventSink.Add(EventPosition position, EventMetadata metadata)
+    {
+        lock (_gate)
+        {
+            ledger.Window.Add(position, metadata);
+        }
+    }
+
+    void IEventSink.ReadUpTo(EventPosition position) => Change(locked => locked.Window.ReadUpTo(position));
+}
