@@ -11,10 +11,13 @@ namespace RaftCluster.Node.Http.Listening;
 /// A client may still be sending a body when its request is rejected, and RFC 9113 (5.1) says to ignore those frames.
 /// Kestrel does so only for 5 seconds, and then ends the whole connection with <c>STREAM_CLOSED</c>. A connection that
 /// waits for memory can take longer than that.
+/// <para>
+/// Bytes can't be removed from the server's input. So a late frame gets a kind that HTTP/2 does not define, which every
+/// server must skip. But the client has counted it against the connection's flow control window, and the server returns
+/// only DATA to that window. So <paramref name="refund"/> returns its length.
+/// </para>
 /// </remarks>
-/// <param name="unread">Knows the open requests.</param>
-/// <param name="refund">Returns the hidden bytes to the client's flow control window.</param>
-/// <param name="time">The node's clock.</param>
+/// <param name="unread">Knows which requests are still open.</param>
 internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProvider time)
 {
     /// <summary>

@@ -97,7 +97,7 @@ internal sealed partial class ReplicaServer
                 return jobs.Respond(request);
             case ReplicaRequestKind.HintedRows:
                 // Tell a sweep when this node last had hinted rows of the partition, which may be older than a delete.
-                return HintedRowDelivery.Respond(replica, partition);
+                return HintedRowsReply.Respond(replica, partition);
             case ReplicaRequestKind.List:
                 // Return the first rows of a key range across several partitions of a placed table.
                 return PartitionList.Respond(replica, request);

@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, A, B and C own a partition, and D has stood in for C. While C is down, D sends the rows to A and B and
 /// keeps them: a partial delivery. Once C responds, D sends them to all three, and removes them.
 /// <para>
-/// Usually there are no hinted rows, and looking for them must be cheap. So a pass that finds none remembers its
-/// inputs: the state, such as owners and write counters, that must change before there can be any. The search is
-/// skipped while they are the same, at three levels: the whole pass, one table, and one partition.
+/// Usually there are none, and looking for them must be cheap. So what was found empty is not searched again until its
+/// owners change or its write counter rises. That rule holds for all placed tables together (<see cref="IsDue"/>), for
+/// each table, and for each partition.
 /// </para>
 /// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)
@@ -43,26 +43,6 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// placed table. While these stay the same, a pass that found no such rows need not be repeated.
     /// </summary>
     private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().WriteCounts.Total);
-
-    /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>, by which another node asks when this one last had rows of a
-    /// partition. The response is a generation (the counter of tombstone sweeps), or <see cref="long.MaxValue"/> if it
-    /// has some now.
-    /// </summary>
-    /// <remarks>
-    /// A tombstone sweep asks, because a hinted row could bring a deleted one back. A member's removal asks too,
-    /// because it would lose such a row.
-    /// </remarks>
-    public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
-        ReplicaResponse.WithRecord(
-            BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.Identity.LastRemovalGeneration(partition))
-        );
-
-    /// <summary>
-    /// Reads a response of <see cref="Respond"/>: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it
-    /// never had any.
-    /// </summary>
-    public static long GenerationOf(ReplicaResponse response) => BitConverter.ToInt64(response.Record.Span);
 
     /// <summary>
     /// Makes one pass over the placed tables that have hinted rows, or new rows or owners. Only one may run at a time.
@@ -119,7 +99,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         {
             var writeCount = replica.WriteCounts.Of(partition);
             var replicaSet = services.ReplicasOf(partition);
-            if (!NeedsCheck(state, partition, replicaSet, writeCount))
+            var isOwnedOrDropped = replicaSet.LocalIndex >= 0 || replicaSet.Nodes.IsEmpty;
+            if (isOwnedOrDropped || state.IsStillEmpty(partition, writeCount))
             {
                 continue;
             }
@@ -133,8 +114,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
             if (!replica.HasRows(partition))
             {
-                state.WriteCountWhenEmpty[partition] = writeCount;
-                state.PartialDeliveries.Remove(partition);
+                state.RecordEmpty(partition, writeCount);
                 continue;
             }
 
@@ -185,15 +165,6 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         return !replica.HasRows(partition);
     }
 
-    /// <summary>Whether this node may have hinted rows of a partition.</summary>
-    private static bool NeedsCheck(TableState state, long partition, ReplicaSet replicaSet, long writeCount)
-    {
-        var isOwner = replicaSet.LocalIndex >= 0;
-        var isDropped = replicaSet.Nodes.IsEmpty;
-        var isStillEmpty = state.WriteCountWhenEmpty.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
-        return !isOwner && !isDropped && !isStillEmpty;
-    }
-
     /// <summary>
     /// Whether a delivery can achieve more than the last partial one: the owners or the reachable ones have changed, or
     /// there are new rows.
@@ -225,16 +196,22 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// <summary>What the earlier passes have found in one table, so that the next can skip work.</summary>
     private sealed class TableState
     {
+        // For each partition that was found empty, its write counter at that time.
+        private readonly Dictionary<long, long> _writeCountWhenEmpty = [];
+
         /// <summary>The table's layout and write counter in the last pass, if that left no hinted rows.</summary>
         public (TableLayout?, long WriteCount)? InputsWhenEmpty { get; set; }
 
-        /// <summary>
-        /// For each partition that was found empty, its write counter at that time. The replica raises that counter
-        /// whenever it changes a row of the partition, so an empty one is not checked again until then.
-        /// </summary>
-        public Dictionary<long, long> WriteCountWhenEmpty { get; } = [];
-
         /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
         public Dictionary<long, Delivery> PartialDeliveries { get; } = [];
+
+        public bool IsStillEmpty(long partition, long writeCount) =>
+            _writeCountWhenEmpty.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
+
+        public void RecordEmpty(long partition, long writeCount)
+        {
+            _writeCountWhenEmpty[partition] = writeCount;
+            PartialDeliveries.Remove(partition);
+        }
     }
 }

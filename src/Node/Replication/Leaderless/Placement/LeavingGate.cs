@@ -221,13 +221,6 @@ internal sealed class LeavingGate(
         var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads);
 
         // Null means that a request has failed. The first response is that to the fence.
-        return responses is null || responses.Skip(1).Any(HasHintedRowsNow);
+        return responses is null || responses.Skip(1).Any(static response => new HintedRowsReply(response).HasRowsNow);
     }
-
-    /// <summary>
-    /// Whether the member still has rows of a partition. Tombstone sweeps use the same request, so the response is the
-    /// last sweep generation in which it had any. <see cref="long.MaxValue"/> means that it has some now.
-    /// </summary>
-    private static bool HasHintedRowsNow(ReplicaResponse response) =>
-        HintedRowDelivery.GenerationOf(response) == long.MaxValue;
 }

@@ -40,7 +40,7 @@ internal sealed partial class TombstoneSweep
         // pass ended by starting generation 8 (_lastPassGeneration), 7 is safe, and 8 is not.
         return Array.TrueForAll(
             responses,
-            reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _lastPassGeneration
+            reply => reply is not null && new HintedRowsReply(reply[1]).HasHadNoneSince(_lastPassGeneration)
         );
     }
 

@@ -177,13 +177,13 @@ internal sealed class ReplicaIdentity(
     }
 
     /// <summary>
-    /// The generation (the counter of tombstone sweeps) in which it last removed hinted rows of a partition; -1 for
+    /// The generation (the counter of tombstone sweeps) in which it last removed hinted rows of a partition; null for
     /// never.
     /// </summary>
-    public long LastRemovalGeneration(long partition) =>
+    public long? LastRemovalGeneration(long partition) =>
         files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
             ? BitConverter.ToInt64(metadata, sizeof(ulong))
-            : -1;
+            : null;
 
     /// <summary>
     /// Records that hinted rows of a partition (ones that this node does not own) are about to be removed, and
