@@ -5,6 +5,7 @@ using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -223,11 +224,18 @@ internal sealed partial class MembershipChanges(
                 return new MembershipResponse.NotLeader();
             }
 
-            var decision = rules.Decide(View, change);
+            var view = View;
+            var decision = rules.Decide(view, change);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
                 return await FinishWithoutProposalAsync(change, decision, cancellation);
             }
+
+            // The first two keep any majority of the old voters overlapping with any majority of the new ones.
+            var addedVoters = next.Voters.Count() - view.Current.Voters.Count();
+            Invariant.Holds(Math.Abs(addedVoters) <= 1, "a change adds or removes at most one voter");
+            Invariant.Holds(view.IsCommitted, "a change of the members follows a committed one");
+            Invariant.Holds(next.StateVersion >= view.Current.StateVersion, "the state version never falls");
 
             // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
             return configurations.Newest(log).Index == preparedUnder.Index
@@ -264,7 +272,7 @@ internal sealed partial class MembershipChanges(
                     )
                     : new MembershipResponse.NotLeader();
             default:
-                throw new StateMachine.InvariantException($"no way to carry out {decision}");
+                throw new InvariantException($"no way to carry out {decision}");
         }
     }
 

@@ -227,6 +227,8 @@ internal sealed class ApplyLoop(
                     return;
                 }
 
+                Invariant.Holds(entries[at].Index == applied + 1, "entries are applied in order, each once");
+                Invariant.Holds(entries[at].Index <= committed, "only committed entries are applied");
                 ApplyEntry(entries[at], runner);
                 applied = entries[at].Index;
             }

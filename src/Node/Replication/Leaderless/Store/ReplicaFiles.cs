@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Storage.Replicas;
@@ -131,7 +132,9 @@ internal sealed class ReplicaFiles : IAsyncDisposable
             committed: index
         );
         // Block this thread until the sync ends, and throw its failure. A finished ValueTask needs no Task for that.
-        _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
+        var isSynced = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
+        Invariant.Holds(isSynced, "a replica shows only what is on its disk");
+        Invariant.Holds(Store.Applied == index - 1, "a replica applies each entry of its log once, in order");
         Store.Apply(index, bytes);
     }
 
