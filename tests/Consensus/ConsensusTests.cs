@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus;
@@ -137,7 +138,14 @@ public sealed class ConsensusTests
             "the entry is appended",
             () => write.IsCompleted || leader.Status.LastIndex > last
         );
-        leader.Core.Proposer.OnTermApplied(leader.Status.Term + 1);
+
+        // Another node was elected meanwhile, and its first entry replaces the write's.
+        var rows = cluster.Rows(leader.Status.Self.Id);
+        var successor = cluster.Members.First(member => member != leader.Status.Self);
+        var term = leader.Status.Term + 10;
+        LogEntry[] first = [new LogEntry(last + 1, term, LogEntryKind.Empty, default)];
+        await leader.Core.Raft.OnAppendAsync(successor.Id, term, first, last, rows.Applied.Term, last + 1, Cancellation);
+        await EndToEnd.Cluster.Eventually.HoldsAsync("the write ends", () => write.IsCompleted);
 
         // A leader that has stepped down before the write has not appended it.
         Assert.True(await write is Proposal.Unknown or Proposal.NotLeader);

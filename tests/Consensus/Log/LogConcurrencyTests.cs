@@ -96,22 +96,26 @@ public sealed class LogConcurrencyTests : IDisposable
     [Fact]
     public async Task Truncation_fails_only_the_waiters_of_removed_entries()
     {
-        await using var log = Open(memoryBytes: 1000);
-        var (kept, cut) = (0, 0);
-        for (var round = 1; round <= 200; round++)
+        using var entered = new SemaphoreSlim(0);
+        using var proceed = new SemaphoreSlim(0);
+        var disk = new SimulatedDisk();
+        await using var log = SimulatedLog.Open(disk);
+        disk.BeforeSync = _ =>
         {
-            // Whether the sync or the cut comes first is a race; that the answer fits what is in the log is not.
-            var index = log.Append(round, LogEntryKind.Command, new byte[100]);
-            var before = index > 1 ? log.SyncAsync(index - 1) : new ValueTask<bool>(true);
-            var waiting = log.SyncAsync(index);
-            log.Append([new LogEntry(index, round + 1, LogEntryKind.Empty, default)], committed: index - 1);
-            Assert.True(await before);
-            _ = await waiting ? kept++ : cut++;
-            Assert.True(await log.SyncAsync(index));
-            Assert.Equal(round + 1, log.TermAt(index));
-        }
+            entered.Release();
+            proceed.Wait();
+        };
+        var kept = log.SyncAsync(log.Append(1, LogEntryKind.Command, new byte[100]));
+        await entered.WaitAsync(TestContext.Current.CancellationToken);
 
-        Assert.Equal(200, kept + cut);
+        // The disk holds the first sync back, so both waiters still wait when the second entry is replaced.
+        var removed = log.SyncAsync(log.Append(1, LogEntryKind.Command, new byte[100]));
+        log.Append([new LogEntry(2, 2, LogEntryKind.Empty, default)], committed: 0);
+        proceed.Release(100);
+
+        Assert.Equal((true, false), (await kept, await removed));
+        Assert.True(await log.SyncAsync(2));
+        Assert.Equal(2, log.TermAt(2));
     }
 
     [Fact]
