@@ -43,7 +43,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         );
     }
 
-    /// <summary>Call it before a transaction that removes letters is proposed, because its outcome may be unknown.</summary>
+    /// <summary>Call it before proposing to remove letters, because the outcome may be unknown.</summary>
     public void DoubtCount() => _mustRecount = true;
 
     /// <summary>

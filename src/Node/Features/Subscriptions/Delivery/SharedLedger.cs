@@ -84,7 +84,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
             return true;
         });
 
-    /// <summary>Whether the window has space. If not, the change that frees some raises <see cref="ReadNeeded"/>.</summary>
+    /// <summary>Whether the window has space. If not, freeing some raises <see cref="ReadNeeded"/>.</summary>
     public bool HasCapacityToRead()
     {
         lock (_gate)

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal readonly struct HintedRowsReply
 {
-    // The response is one number: the generation (the counter of tombstone sweeps) of the last removal, or one of these.
+    // It is one number: the generation (the counter of tombstone sweeps) of the last removal, or one of these.
     private const long Never = -1;
     private const long Now = long.MaxValue;
 

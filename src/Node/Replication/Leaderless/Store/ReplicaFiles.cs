@@ -42,7 +42,7 @@ internal sealed class ReplicaFiles : IAsyncDisposable
     public long LastIndex => _log.LastIndex;
 
     /// <summary>Opens the files, and returns what <paramref name="start"/> makes of them.</summary>
-    /// <param name="failed">Called if the files fail later. Until <paramref name="start"/> returns, that throws.</param>
+    /// <param name="failed">Called if the files fail later. A failure during the start is thrown instead.</param>
     public static T Open<T>(
         string folder,
         ReplicaEnvironment environment,

@@ -84,7 +84,7 @@ internal sealed class ReplicaIdentity(
     }
 
 #if CHAOS
-    /// <summary>A deliberate bug, which the chaos tests must detect: a replica that lost its rows keeps its id.</summary>
+    /// <summary>A deliberate bug for the chaos tests: a replica that has lost its rows keeps its id.</summary>
     public void DeriveOriginFrom(string dataFolder) => Origin = ReplicaRecord.HashOf(Encoding.UTF8.GetBytes(dataFolder));
 #endif
 

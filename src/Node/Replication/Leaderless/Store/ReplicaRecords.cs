@@ -186,7 +186,7 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
 
         files.AppendAndApply(entry);
 
-        // This position is reported to other nodes (see FolderMark). If the folder is later behind it, it was rolled back.
+        // Other nodes get this position in a FolderMark. If the folder is later behind it, it was rolled back.
         Volatile.Write(ref _lastRowWrite, files.LastIndex);
         foreach (var (storageKey, record) in changed)
         {
