@@ -1,4 +1,3 @@
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;

@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;

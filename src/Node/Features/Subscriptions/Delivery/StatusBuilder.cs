@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Changes;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
