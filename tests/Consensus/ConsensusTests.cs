@@ -2,6 +2,8 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Consensus.StockDefects;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -124,31 +126,36 @@ public sealed class ConsensusTests
     [Fact]
     public async Task Write_of_a_deposed_leader_ends_when_a_later_term_is_applied()
     {
-        await using var cluster = await TestCluster.StartAsync(3);
+        // Heartbeats pass these, but the write's entry is too long to reach the follower.
+        await using var toFirst = new BreakingProxy(bytesEach: 256 << 10, limit: long.MaxValue);
+        await using var toSecond = new BreakingProxy(bytesEach: 256 << 10, limit: long.MaxValue);
+        await using var cluster = TestCluster.Make(2);
+        var (first, second) = (cluster.Members[0], cluster.Members[1]);
+        cluster.Name(
+            new Member(first.Id, first.Url, toFirst.Address),
+            new Member(second.Id, second.Url, toSecond.Address)
+        );
+        cluster.ListenAt = member => member.Id == first.Id ? toFirst.Node : toSecond.Node;
+        await cluster.StartAsync(first.Id);
+        await cluster.StartAsync(second.Id);
+        await cluster.CountAsync();
         var leader = await cluster.LeaderAsync(Cancellation);
         await Done(leader, "a", "1");
-        foreach (var other in cluster.Members.Where(member => member != leader.Status.Self).ToArray())
-        {
-            await cluster.StopAsync(other.Id);
-        }
-
         var last = leader.Status.LastIndex;
-        var write = leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation).AsTask();
-        await EndToEnd.Cluster.Eventually.HoldsAsync(
-            "the entry is appended",
-            () => write.IsCompleted || leader.Status.LastIndex > last
-        );
+        var put = TestCluster.Put("a", new string('x', 512 << 10));
+        var write = leader.ProposeAsync(put, Durability.Quorum, Cancellation).AsTask();
+        await Eventually.HoldsAsync("it is appended", () => write.IsCompleted || leader.Status.LastIndex > last);
 
-        // Another node was elected meanwhile, and its first entry replaces the write's.
-        var rows = cluster.Rows(leader.Status.Self.Id);
-        var successor = cluster.Members.First(member => member != leader.Status.Self);
-        var term = leader.Status.Term + 10;
-        LogEntry[] first = [new LogEntry(last + 1, term, LogEntryKind.Empty, default)];
-        await leader.Core.Raft.OnAppendAsync(successor.Id, term, first, last, rows.Applied.Term, last + 1, Cancellation);
-        await EndToEnd.Cluster.Eventually.HoldsAsync("the write ends", () => write.IsCompleted);
+        // The other node was elected meanwhile, and its first entry replaces the write's.
+        var successor = leader.Status.Self.Id == first.Id ? second.Id : first.Id;
+        await cluster.StopAsync(successor);
+        var shared = cluster.Rows(leader.Status.Self.Id).Applied;
+        var (term, next) = (leader.Status.Term + 10, shared.Index + 1);
+        LogEntry[] entries = [new LogEntry(next, term, LogEntryKind.Empty, default)];
+        await leader.Core.Raft.OnAppendAsync(successor, term, entries, shared.Index, shared.Term, next, Cancellation);
 
-        // A leader that has stepped down before the write has not appended it.
-        Assert.True(await write is Proposal.Unknown or Proposal.NotLeader);
+        await Eventually.HoldsAsync("the write ends", () => write.IsCompleted);
+        Assert.IsType<Proposal.Unknown>(await write);
     }
 
     [Fact]

@@ -100,7 +100,8 @@ internal sealed partial class Gossip
     /// </list>
     /// </summary>
     private static bool MayHaveOldRows(LocalReplica replica) =>
-        replica.Tables.States.ContainsValue(Completeness.Complete) || (!replica.Identity.HasNeverMetPeer && HasAnyRow(replica));
+        replica.Tables.States.ContainsValue(Completeness.Complete)
+        || (!replica.Identity.HasNeverMetPeer && HasAnyRow(replica));
 
     /// <summary>
     /// Starts to use the folder of <see cref="FormerHistory"/>, once <c>FolderGuard</c> has dropped the tables that the

@@ -146,7 +146,9 @@ internal static class WorkerRequests
             // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
             // all verdicts or none. The result is an event that the claim does not hold; null on success.
             var unclaimed = subscription.Ledger.Change(ledger =>
-                verdicts.Find(verdict => verdict.IsDone && subscription.Letters.IsDead(ledger, verdict.Position))?.Position
+                verdicts
+                    .Find(verdict => verdict.IsDone && subscription.Letters.IsDead(ledger, verdict.Position))
+                    ?.Position
                 ?? ledger.Settle(claim, verdicts, out open)
             );
             if (unclaimed is { } position)

@@ -21,7 +21,10 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
     private const string HowToResume = "replay or discard them, and resume it";
 
     // Counts the stored dead letters and those that are being written.
-    private readonly LetterTally _tally = new(subscription.Owner.HasQuota ? subscription.Owner.Token : null, subscription.Definition.Table);
+    private readonly LetterTally _tally = new(
+        subscription.Owner.HasQuota ? subscription.Owner.Token : null,
+        subscription.Definition.Table
+    );
 
     // A transaction that changes letters was proposed, and is not known to be applied. So _tally may be wrong, and
     // must be counted from the rows again.
@@ -65,7 +68,11 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
     public bool TryStartReplay()
     {
         // The letters that an earlier replay has put into the window have their memory already.
-        if (!subscription.Ledger.Use(ledger => ledger.Window.HasMemoryForLetters(_tally.Count - ledger.Window.Letters.Count)))
+        if (
+            !subscription.Ledger.Use(ledger =>
+                ledger.Window.HasMemoryForLetters(_tally.Count - ledger.Window.Letters.Count)
+            )
+        )
         {
             return false;
         }
@@ -97,7 +104,10 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         }
 
         using var rows = services.Hub.Store.Read();
-        return [.. positions.Select(position => DeadLetters.Find(rows, subscription.Name, position)).OfType<DeadLetter>()];
+        return
+        [
+            .. positions.Select(position => DeadLetters.Find(rows, subscription.Name, position)).OfType<DeadLetter>(),
+        ];
     }
 
     /// <summary>
@@ -111,7 +121,9 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         HashSet<PendingEvent> events = [];
         List<DeadLetter> letters = [];
         List<Operation.Put> pieces = [];
-        var candidates = subscription.Ledger.Use(static ledger => ledger.PendingDeadLetters.Take(MaxPerTransaction).ToList());
+        var candidates = subscription.Ledger.Use(static ledger =>
+            ledger.PendingDeadLetters.Take(MaxPerTransaction).ToList()
+        );
         // While a disk is low, no letter is written, and the keys wait.
         if (candidates.Count == 0 || services.IsDiskLow())
         {
@@ -126,7 +138,9 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         // batch takes no further new letter.
         var isAtLimit = false;
         // Stop when the batch is full, or when the renderer was denied the memory for an event.
-        foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < Subscription.BatchBytes, DeniedBytes: 0 }))
+        foreach (
+            var pending in candidates.TakeWhile(_ => renderer is { Bytes: < Subscription.BatchBytes, DeniedBytes: 0 })
+        )
         {
             // A replayed event that failed again already has a letter. Only its metadata is rewritten, so the limits
             // do not apply to it.
@@ -162,11 +176,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
     /// <param name="written">The events that it wrote as letters. They were counted when they were prepared.</param>
     /// <param name="redelivered">The events that a replay has delivered.</param>
     /// <param name="removed">The letters that those had, and that the transaction removed.</param>
-    public void OnSaved(
-        HashSet<PendingEvent> written,
-        List<EventPosition> redelivered,
-        List<DeadLetter> removed
-    )
+    public void OnSaved(HashSet<PendingEvent> written, List<EventPosition> redelivered, List<DeadLetter> removed)
     {
         // _tally also counts the letters that are being written. Stored, which the status shows, does not.
         _tally.Add(-removed.Count, -removed.Sum(static letter => (long)letter.Bytes));

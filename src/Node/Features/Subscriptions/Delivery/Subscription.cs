@@ -78,7 +78,12 @@ internal sealed class Subscription : IDeliveries
         Ledger = new SharedLedger(ledger, windowBudget);
 
         // The ledger has the saved events now. Keep only the position, where the reader of the change log starts.
-        var start = progress with { Reached = ledger.Window.NextNeeded, Open = [], Parked = [] };
+        var start = progress with
+        {
+            Reached = ledger.Window.NextNeeded,
+            Open = [],
+            Parked = [],
+        };
         Filler = new WindowFiller(this, Ledger, start, services);
         Letters = new LetterKeeper(this, services);
         Saver = new ProgressSaver(this, Letters, progress, term, services);

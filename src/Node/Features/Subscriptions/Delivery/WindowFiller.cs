@@ -48,7 +48,14 @@ internal sealed class WindowFiller(
     /// <summary>Reads until the window is full or the change log ends, and then sleeps until it is needed.</summary>
     public async Task RunAsync()
     {
-        using var reader = new EventReader(subscription.Definition, subscription.BudgetOwner, start, services, shared, shared.ReadNeeded.Raise);
+        using var reader = new EventReader(
+            subscription.Definition,
+            subscription.BudgetOwner,
+            start,
+            services,
+            shared,
+            shared.ReadNeeded.Raise
+        );
         using var refill = new LaneRefill(subscription, services, shared.ReadNeeded.Raise);
         while (true)
         {

@@ -177,13 +177,15 @@ internal sealed class LocalReplica : IAsyncDisposable
     /// Replaces <see cref="StoredGossip"/>, on the disk. The writer calls <paramref name="gossip"/> just before it
     /// writes, so that an older state never replaces a newer one.
     /// </summary>
-    public Task StoreMetadataAsync(Func<byte[]> gossip) => _writer.RunAsync(() => Files.StoreMetadata(MetadataKeys.Gossip, gossip()));
+    public Task StoreMetadataAsync(Func<byte[]> gossip) =>
+        _writer.RunAsync(() => Files.StoreMetadata(MetadataKeys.Gossip, gossip()));
 
     /// <summary>Reads the metadata under one of <see cref="MetadataKeys"/>; empty if it was never written.</summary>
     public byte[] FindMetadata(byte[] name) => Files.FindMetadata(name) ?? [];
 
     /// <summary>Replaces the metadata under one of <see cref="MetadataKeys"/>, on disk.</summary>
-    public Task StoreMetadataAsync(byte[] name, byte[] value) => _writer.RunAsync(() => Files.StoreMetadata(name, value));
+    public Task StoreMetadataAsync(byte[] name, byte[] value) =>
+        _writer.RunAsync(() => Files.StoreMetadata(name, value));
 
     /// <summary>A table's stored layout; null for none.</summary>
     public byte[]? LayoutOf(long table) => Files.FindMetadata(MetadataKeys.LayoutOf(table));

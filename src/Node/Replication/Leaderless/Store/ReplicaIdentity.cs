@@ -85,7 +85,8 @@ internal sealed class ReplicaIdentity(
 
 #if CHAOS
     /// <summary>A deliberate bug for the chaos tests: a replica that has lost its rows keeps its id.</summary>
-    public void DeriveOriginFrom(string dataFolder) => Origin = ReplicaRecord.HashOf(Encoding.UTF8.GetBytes(dataFolder));
+    public void DeriveOriginFrom(string dataFolder) =>
+        Origin = ReplicaRecord.HashOf(Encoding.UTF8.GetBytes(dataFolder));
 #endif
 
     /// <summary>
@@ -191,7 +192,10 @@ internal sealed class ReplicaIdentity(
     /// </summary>
     public Task RecordRemovalAsync(long partition, long generation) =>
         writer.RunAsync(() =>
-            files.StoreMetadata(StorageKeys.MetadataKeyOf(partition), [.. NewOrigin(), .. BitConverter.GetBytes(generation)])
+            files.StoreMetadata(
+                StorageKeys.MetadataKeyOf(partition),
+                [.. NewOrigin(), .. BitConverter.GetBytes(generation)]
+            )
         );
 
     private bool IsAfterThisDiskBegan(ulong runId) => runId > Volatile.Read(ref _firstRunId);

@@ -59,8 +59,7 @@ internal sealed class ReplicaWriter(
     /// <summary>
     /// Runs an action on the writer thread, after all changes that are queued now, and with no other change in between.
     /// </summary>
-    public Task RunAsync(Action action) =>
-        EnqueueAsync(writes: [], exclusiveAction: action);
+    public Task RunAsync(Action action) => EnqueueAsync(writes: [], exclusiveAction: action);
 
     /// <summary>Queues one batch for the writer thread. The task completes when the batch is on disk.</summary>
     /// <param name="writes">The changes of rows.</param>
