@@ -116,6 +116,10 @@ internal sealed record Failure(
             _ => null,
         };
 
+    /// <summary>The advice must not be <c>cert rotate</c>, which can't reach the nodes then.</summary>
+    internal static string ExpiredAuthorityHint =>
+        "The nodes need a new CA and new certificates: see 'After the CA has expired' in docs/operate/security.md.";
+
     /// <summary>
     /// Returns advice for a port that responds with the wrong protocol or certificate; null for any other failure.
     /// </summary>
@@ -142,7 +146,9 @@ internal sealed record Failure(
                     return $"{addresses} must have an address that the node's certificate names.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("has expired", StringComparison.Ordinal):
-                    return "Renew the certificate that has expired. The node loads the new files within seconds.";
+                    return message.Contains("is of a CA", StringComparison.Ordinal)
+                        ? ExpiredAuthorityHint
+                        : "Renew the certificate that has expired. The node loads the new files within seconds.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("is not valid before", StringComparison.Ordinal):
                     return "Check the clocks of this machine and of the one that issued the certificate.";

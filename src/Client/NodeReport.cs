@@ -60,6 +60,9 @@ public sealed record NodeReport
     /// <summary>Its certificate; null when nothing is encrypted.</summary>
     public CertificateInfo? Certificate { get; init; }
 
+    /// <summary>How many tokens its <c>--admin-token-file</c> has; null without one, or from an older node.</summary>
+    public int? AdminTokenCount { get; init; }
+
     /// <summary>The election timeout, in milliseconds.</summary>
     public double ElectionTimeoutMs { get; init; }
 

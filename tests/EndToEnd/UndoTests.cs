@@ -70,7 +70,7 @@ public sealed class UndoTests : ClusterTests, IDisposable
         {
             await client.PutAsync("later", "1"u8.ToArray(), cancellation: Token);
             await client.CompactAsync((await ArchivedStatusAsync(client)).Revision, Token);
-            var prompt = new Prompt { Endpoints = Cluster.Endpoints };
+            var prompt = NewPrompt();
             Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(["undo", .. undo]));
             Assert.Contains("--archive", prompt.Error, StringComparison.Ordinal);
             undo = [.. undo, "--archive", _folder.Sub("backups"), "--scratch", _folder.Sub("scratch")];
@@ -80,6 +80,78 @@ public sealed class UndoTests : ClusterTests, IDisposable
         Assert.Equal(rows, await RowsAsync(client.Table("orders").ListAsync(new(), cancellation: Token)));
         Assert.Equal("n", (await client.Tables.GetAsync("orders", cancellation: Token))!.Columns!.Value.Single().Name);
         Assert.True(!fromArchive || Directory.GetFileSystemEntries(_folder.Sub("scratch")).Length == 0);
+    }
+
+    [Fact]
+    public async Task Rows_come_back_into_changed_tables()
+    {
+        using var client = await ConnectAsync();
+        await RunAsync("table create t -c a:any -c b:string", "table create carts");
+        await RunAsync("""row put t 1 {"a":"é","b":"y"}""", """row put t 2 {"a":2,"b":"y"}""");
+        await RunAsync("""row put t 3 {"a":"x","b":"y"}""", """row put t 4 {"a":"x","b":"y"}""");
+        await RunAsync("row put carts gone {}", "row put carts kept {}");
+        var before = await NowAsync(client);
+
+        // This table has lost its leader, and with it the conditional put.
+        await RunAsync("table drop carts", "table create carts --leaderless", """row put carts kept {"n":1}""");
+        var prompt = NewPrompt();
+        string[] carts = ["--table", "carts", "--to-time", before, "--yes"];
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(["undo", .. carts]));
+        Assert.Contains("--archive", prompt.Error, StringComparison.Ordinal);
+        await ArchivedStatusAsync(client);
+        await UndoAsync([.. carts, "--archive", _folder.Sub("backups")]);
+        Assert.Equal("""gone={} kept={"n":1}""", await TableAsync("carts"));
+
+        await RunAsync("table drop t", "table create t -c a:string -c must:number");
+        string[] undo = ["undo", "--table", "t", "--to-time", before];
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(undo));
+        Assert.Contains("required column, must", prompt.Error, StringComparison.Ordinal);
+
+        await RunAsync("table drop t", "table create t -c a:string -c z:number=7");
+        await RunAsync("""row put t 3 {"a":"x","z":8}""", """row put t 4 {"a":"new","z":9}""");
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(undo));
+        Assert.All(
+            ["dropped since (b)", "added since (z)", "changed since (a)", "1 were changed", "1 are the same"],
+            words => Assert.Contains(words, prompt.Out, StringComparison.Ordinal)
+        );
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync([.. undo, "--yes", "--overwrite"]));
+        Assert.Contains("1 rows do not fit the table as it is now, such as 2:", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("""1={"a":"é","z":7} 3={"a":"x","z":8} 4={"a":"x","z":9}""", await TableAsync("t"));
+
+        Task<string> TableAsync(string name) => RowsAsync(client.Table(name).ListAsync(new(), cancellation: Token));
+    }
+
+    [Fact]
+    public async Task Shared_table_comes_back_unshared()
+    {
+        using var client = await ConnectAsync();
+        using var http = new HttpClient { BaseAddress = new Uri(Cluster.Endpoints) };
+        await PutAsync("/v1/sites/eu", """{"own":true}""");
+        await PutAsync("/v1/sites/us", $$"""{"urls":["http://127.0.0.1:{{FreePorts.Find(1)[0]}}"]}""");
+        await PutAsync(
+            "/v1/tables/t",
+            """{"columns":[{"name":"n","type":"number"}],"sites":["eu","us"],"conflicts":"record"}"""
+        );
+        await PutAsync("/v1/tables/t/rows/1", """{"n":1}""");
+        var before = await NowAsync(client);
+        await RunAsync("table unshare t --force", "table drop t");
+
+        var result = await UndoAsync(["--table", "t", "--to-time", before, "--yes"]);
+
+        Assert.Equal(1, result.GetProperty("written").GetInt32());
+        Assert.Empty((await client.Tables.GetAsync("t", cancellation: Token))!.Sites ?? []);
+        Assert.Collection(
+            result.GetProperty("notes").EnumerateArray(),
+            note => Assert.Contains("table share t", note.GetString(), StringComparison.Ordinal),
+            note => Assert.Contains("indexes", note.GetString(), StringComparison.Ordinal)
+        );
+
+        async Task PutAsync(string path, string json)
+        {
+            using var body = new StringContent(json, null, "application/json");
+            using var response = await http.PutAsync(new Uri(path, UriKind.Relative), body, Token);
+            Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync(Token));
+        }
     }
 
     private static async Task<string> RowsAsync(IAsyncEnumerable<Row> rows) =>
@@ -112,9 +184,20 @@ public sealed class UndoTests : ClusterTests, IDisposable
         return client;
     }
 
+    private Prompt NewPrompt() => new() { Endpoints = Cluster.Endpoints, Clock = TimeProvider.System };
+
+    private async Task RunAsync(params string[] commands)
+    {
+        foreach (var command in commands)
+        {
+            var prompt = NewPrompt();
+            Assert.True(await prompt.RunAsync(command.Split(' ')) == ExitCodes.Ok, $"{command}: {prompt.Error}");
+        }
+    }
+
     private async Task<JsonElement> UndoAsync(string[] words)
     {
-        var prompt = new Prompt { Endpoints = Cluster.Endpoints };
+        var prompt = NewPrompt();
         Assert.True(await prompt.RunAsync(["undo", "--json", .. words]) == ExitCodes.Ok, prompt.Error);
         return JsonElement.Parse(prompt.Out);
     }

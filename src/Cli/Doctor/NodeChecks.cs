@@ -355,7 +355,7 @@ internal static class NodeChecks
                 check,
                 node.Name,
                 left <= TimeSpan.Zero ? message : $"{message}, from {certificate.NotBefore:u} on: not now",
-                "Replace it."
+                left <= TimeSpan.Zero && end < certificate.NotAfter ? Failure.ExpiredAuthorityHint : "Replace it."
             );
         }
         else if (left < _expiresSoon)

@@ -73,7 +73,9 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         }
 
         var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();
-        var expired = certificates.FindIndex(each => each.NotAfter < DateTime.Now);
+
+        // A certificate often ends with its CA, and then renewing it alone does not help.
+        var expired = certificates.FindLastIndex(each => each.NotAfter < DateTime.Now);
         return expired < 0
             ? $"is not valid before {certificates.Max(each => each.NotBefore).ToUniversalTime():u}"
             : (expired == 0 ? "" : $"is of a CA, {certificates[expired].Subject}, that ")

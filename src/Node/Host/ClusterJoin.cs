@@ -41,7 +41,7 @@ internal static partial class ClusterJoin
                     return StoreMembership(options, folder, members);
                 case MembersReply.Rejected rejected:
                     return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
-                case MembersReply.Retryable { Reason: var why } when why != waiting.Reason:
+                case MembersReply.Retryable retry when ReasonOf(retry) is var why && why != waiting.Reason:
                     await waiting.SetReasonAsync(why);
                     LogNotNow(log, options.Node, why);
                     break;
@@ -49,6 +49,12 @@ internal static partial class ClusterJoin
 
             await Task.Delay(pause, time, stop);
         }
+
+        // The node's own response quotes its last reason, which would grow with each attempt.
+        string ReasonOf(MembersReply.Retryable retry) =>
+            options.Join == options.Http
+                ? "--join names this node itself, and its folder is empty: name another member"
+                : retry.Reason;
     }
 
     /// <summary>

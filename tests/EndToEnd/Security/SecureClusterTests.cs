@@ -201,15 +201,23 @@ public sealed class SecureClusterTests : IAsyncLifetime
     public async Task Token_and_authority_are_rotated_also_after_a_failed_step()
     {
         Make(1, secure: true);
+        var site = CertificateFiles.MakeAuthority(
+            Path.Combine(_folder, "site"),
+            TimeSpan.FromDays(30),
+            DateTimeOffset.UtcNow
+        );
+        var oldAuthority = File.ReadAllText(Path.Combine(Certificates, "ca.crt"));
+        var siteAuthority = File.ReadAllText(site[0]);
+        File.AppendAllText(Path.Combine(Certificates, "ca.crt"), siteAuthority);
+        File.AppendAllText(Path.Combine(_folder, "admin"), "\nthe-token-of-a-colleague\n");
         _nodes[0].Start();
         using var old = Client(Admin);
         await ReadyAsync(old);
         var own = Directory.CreateDirectory(Path.Combine(_folder, "operator")).FullName;
         var (tokens, authority) = (Path.Combine(own, "admin"), Path.Combine(own, "ca.crt"));
-        File.Copy(Path.Combine(Certificates, "ca.crt"), authority);
         File.Copy(Path.Combine(Certificates, "ca.key"), Path.Combine(own, "ca.key"));
-        File.WriteAllText(tokens, $"{Admin}\nthe-token-of-a-colleague\n");
-        var oldAuthority = File.ReadAllText(authority);
+        File.WriteAllText(tokens, $"{Admin}\na-token-that-no-node-has\n");
+        File.WriteAllText(authority, siteAuthority + oldAuthority);
         var prompt = new Cli.Prompt
         {
             Endpoints = $"{_nodes[0].Settings.Http}",
@@ -220,9 +228,18 @@ public sealed class SecureClusterTests : IAsyncLifetime
         var install =
             $"cd {{files}}; for f in *; do case $f in admin-token) cp $f {_folder}/admin;; "
             + $"ca.crt) cp $f {Certificates};; *) cp $f {Certificates}/{{node}}.${{f#*.}};; esac; done";
+        await RotateAsync(ExitCodes.Usage, "token", install);
+        Assert.Contains("would lose them (1)", prompt.Error, StringComparison.Ordinal);
+        await RotateAsync(ExitCodes.Usage, "cert", install, "--folder", own);
+        Assert.Contains("not of the first CA", prompt.Error, StringComparison.Ordinal);
+        File.WriteAllText(tokens, $"{Admin}\nthe-token-of-a-colleague\n");
+        File.WriteAllText(authority, oldAuthority + siteAuthority);
+
         await RotateAsync(ExitCodes.Usage, "cert", install, "--folder", own, "--finish");
         await RotateAsync(ExitCodes.Local, "token", "false");
         await RotateAsync(ExitCodes.Local, "cert", "false", "--folder", own);
+        // Only the last step's file lacks the old token.
+        await RotateAsync(ExitCodes.Local, "token", $"grep -q {Admin} {{files}}/* && {{ {install}; }}");
         await RotateAsync(ExitCodes.Ok, "token", install);
         await RotateAsync(ExitCodes.Ok, "cert", install, "--folder", own, "--finish");
 
@@ -231,7 +248,11 @@ public sealed class SecureClusterTests : IAsyncLifetime
         Assert.DoesNotContain(oldAuthority, File.ReadAllText(authority), StringComparison.Ordinal);
         using var now = Client(lines[0]);
         var report = await now.GetNodeReportAsync(_nodes[0].Settings.Http, TestCluster.StartBound, Cancellation);
-        Assert.Equal(report.Certificate!.Authority, Assert.Single(report.Certificate.TrustedAuthorities!));
+        Assert.Equal(2, report.Certificate!.TrustedAuthorities!.Count);
+        Assert.Equal(report.Certificate.Authority, report.Certificate.TrustedAuthorities[0]);
+        Assert.EndsWith(siteAuthority, File.ReadAllText(authority), StringComparison.Ordinal);
+        Assert.Equal(File.ReadAllText(authority), File.ReadAllText(Path.Combine(Certificates, "ca.crt")));
+        await RotateAsync(ExitCodes.Usage, "cert", install, "--folder", own, "--finish");
         using var stale = Client(Admin);
         var rejected = await Assert.ThrowsAsync<RaftClusterException>(() => stale.WhoAmIAsync(Cancellation));
         Assert.Equal("unauthenticated", rejected.Code);
@@ -251,6 +272,21 @@ public sealed class SecureClusterTests : IAsyncLifetime
                     ]),
                 prompt.Error
             );
+    }
+
+    /// <summary>The Debian package sets a restored node up like this.</summary>
+    [Fact, Long]
+    public async Task Empty_node_that_joins_itself_waits_and_says_why()
+    {
+        var node = Node("n1", members: null, secure: true, join: new Uri($"https://127.0.0.1:{PortsOf("n1").Http}"));
+        node.Start();
+
+        await Eventually.HoldsAsync(
+            "it says why it waits",
+            () => node.Log.Tail(20).Contains("--join names this node itself", StringComparison.Ordinal)
+        );
+        using var admin = Client(Admin);
+        Assert.False((await admin.GetHealthAsync(node.Settings.Http, TestCluster.StartBound, Cancellation)).Ready);
     }
 
     private async Task<RaftClusterClient> StartInClearAsync()

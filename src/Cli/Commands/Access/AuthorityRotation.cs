@@ -7,11 +7,15 @@ namespace RaftCluster.Cli;
 
 /// <summary>
 /// <c>raftctl cert rotate</c>: replaces the CA of a folder, and the nodes' certificates. Clients must learn of the new
-/// CA in between, so it takes two runs. Meanwhile <c>ca.crt</c> has both CAs, and first that of <c>ca.key</c>.
+/// CA in between, so it takes two runs. Meanwhile <c>ca.crt</c> has both CAs, and first that of <c>ca.key</c>. Any
+/// other CA in it, such as another site's, stays.
 /// </summary>
 internal sealed class AuthorityRotation(Rotation rotation, string folder)
 {
     private string AuthorityFile => Path.Combine(folder, "ca.crt");
+
+    /// <summary>Has the old CA's fingerprint between the runs. <c>ca.crt</c> does not show which it is.</summary>
+    private string OutgoingFile => Path.Combine(folder, "ca.outgoing");
 
     private DateTimeOffset Now => rotation.Context.Terminal.Time.GetUtcNow();
 
@@ -45,7 +49,10 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         var authorities = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal);
         using var client = new RaftClusterClient(rotation.Options with { Authorities = authorities });
         var reports = await rotation.ExamineAsync(client);
-        var known = authorities.Select(FingerprintOf).ToHashSet();
+        var known = authorities.Select(FingerprintOf).Distinct().ToList();
+        var outgoing = File.Exists(OutgoingFile) ? File.ReadAllText(OutgoingFile).Trim() : "";
+        var hasBegun = known.IndexOf(outgoing) > 0;
+        var old = hasBegun ? outgoing : known[0];
         foreach (var (node, report) in reports)
         {
             if (report.Certificate is not { Names: not null, TrustedAuthorities: { } trusted })
@@ -53,20 +60,33 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
                 return Rotation.Refusal($"{node} has no certificate, or runs a release before 0.5.0");
             }
 
-            if (!known.IsSupersetOf(trusted))
+            if (trusted.Except(known).Any())
             {
                 return Rotation.Refusal($"{node} trusts a CA that {AuthorityFile} lacks, and would lose it");
             }
+
+            // The CA that signs the nodes would stay valid.
+            if (report.Certificate.Authority != old && report.Certificate.Authority != known[0])
+            {
+                return Rotation.Refusal(
+                    $"the certificate of {node} is not of the first CA in {AuthorityFile}, which is the one to replace"
+                );
+            }
         }
 
-        if (finishes && authorities.Count == 1)
+        if (finishes && !hasBegun)
         {
-            return Rotation.Refusal($"{AuthorityFile} has only one CA: begin without --finish");
+            return Rotation.Refusal($"no rotation has begun in {folder}: begin without --finish");
         }
 
-        CertificateFiles.AddAuthority(folder, hasBegun: authorities.Count > 1, CertCommand.AuthorityValidity, Now);
-        var next = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal)[0];
-        var fingerprint = FingerprintOf(next);
+        if (!hasBegun)
+        {
+            await File.WriteAllTextAsync(OutgoingFile, old + "\n", CancellationToken.None);
+        }
+
+        CertificateFiles.AddAuthority(folder, hasBegun, CertCommand.AuthorityValidity, Now);
+        var all = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal);
+        var fingerprint = FingerprintOf(all[0]);
         var failure = await StepAsync(
             "trusts the new CA",
             (_, files) => File.Copy(AuthorityFile, Path.Combine(files, "ca.crt")),
@@ -85,7 +105,9 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             return failure;
         }
 
-        var onlyNext = next.ExportCertificatePem() + "\n";
+        var remaining = string.Concat(
+            all.Where(each => FingerprintOf(each) != old).Select(each => each.ExportCertificatePem() + "\n")
+        );
         failure =
             await StepAsync(
                 "has a certificate of the new CA",
@@ -94,12 +116,13 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             )
             ?? await StepAsync(
                 "rejects the old CA",
-                (_, files) => File.WriteAllText(Path.Combine(files, "ca.crt"), onlyNext),
-                shown => shown.TrustedAuthorities!.Count == 1
+                (_, files) => File.WriteAllText(Path.Combine(files, "ca.crt"), remaining),
+                shown => !shown.TrustedAuthorities!.Contains(old)
             );
         if (failure is null)
         {
-            await File.WriteAllTextAsync(AuthorityFile, onlyNext, CancellationToken.None);
+            await File.WriteAllTextAsync(AuthorityFile, remaining, CancellationToken.None);
+            File.Delete(OutgoingFile);
             await rotation.SayAsync(
                 "done",
                 $"done: give {AuthorityFile} to every client, so that it rejects the old CA"

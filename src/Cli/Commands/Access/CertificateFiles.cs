@@ -189,15 +189,21 @@ internal static class CertificateFiles
             request.CertificateExtensions.Add(names);
         }
 
-        request.CertificateExtensions.Add(
-            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
-                authority,
-                includeKeyIdentifier: true,
-                includeIssuerAndSerial: false
-            )
-        );
+        // A CA that another tool has made may lack the identifier.
+        if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
+        {
+            request.CertificateExtensions.Add(
+                X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier)
+            );
+        }
+
         var end = now + validity;
         var authorityExpiry = new DateTimeOffset(authority.NotAfter.ToUniversalTime(), TimeSpan.Zero);
+        if (authorityExpiry <= now)
+        {
+            throw new IOException($"The CA has expired at {authorityExpiry:u}. {Failure.ExpiredAuthorityHint}");
+        }
+
         using var made = request.Create(
             authority,
             now - _backdating,

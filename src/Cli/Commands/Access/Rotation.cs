@@ -6,16 +6,17 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// What <c>token rotate</c> and <c>cert rotate</c> share. Both go in steps. A step gives every member new files by the
-/// operator's command, and ends when all members show that they use them. So an interrupted run can be repeated.
+/// Runs the steps of <c>token rotate</c> and <c>cert rotate</c>. A step copies new files to every member with the
+/// operator's command, and waits until all members use them. An interrupted run can be repeated.
 /// </summary>
 internal sealed class Rotation(CommandContext context, RaftClusterOptions options, string exec, TimeSpan within)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
-    private ImmutableArray<ListedMember> _members = [];
-
     internal CommandContext Context => context;
+
+    /// <summary>The members that <see cref="ExamineAsync"/> has found.</summary>
+    internal ImmutableArray<ListedMember> Members { get; private set; } = [];
 
     /// <summary>The options of the operator's client.</summary>
     internal RaftClusterOptions Options => options;
@@ -71,9 +72,9 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     {
         // A placeholder has no node, and so no files.
         var listed = await client.Members.ListAsync(context.Cancellation);
-        _members = [.. listed.Members.Where(member => member.Url is not null)];
+        Members = [.. listed.Members.Where(member => member.Url is not null)];
         var reports = new Dictionary<string, NodeReport>();
-        foreach (var member in _members)
+        foreach (var member in Members)
         {
             reports[member.Id] = await ReportOfAsync(client, member);
         }
@@ -95,7 +96,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         Func<ListedMember, Task<bool>> holds
     )
     {
-        foreach (var member in _members)
+        foreach (var member in Members)
         {
             if (!await HoldsAsync(member) && await InstallAsync(member, write) is { } ending)
             {
@@ -104,7 +105,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         }
 
         var startedAt = context.Terminal.Time.GetTimestamp();
-        foreach (var member in _members)
+        foreach (var member in Members)
         {
             while (!await HoldsAsync(member))
             {

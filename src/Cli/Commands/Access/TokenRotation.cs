@@ -33,6 +33,7 @@ internal sealed class TokenRotation(Rotation rotation, string file)
 
     private async Task<Failure?> RunAsync()
     {
+        Dictionary<string, NodeReport> reports;
         using (var client = new RaftClusterClient(rotation.Options))
         {
             if ((await client.WhoAmIAsync(rotation.Context.Cancellation)).Name != FileTokenName)
@@ -40,10 +41,15 @@ internal sealed class TokenRotation(Rotation rotation, string file)
                 return Rotation.Refusal($"the first token of {file} is not from the nodes' --admin-token-file");
             }
 
-            _ = await rotation.ExamineAsync(client);
+            reports = await rotation.ExamineAsync(client);
         }
 
         var text = TextFile.Read(file).ReplaceLineEndings("\n").TrimEnd('\n');
+        if (await CheckNoTokenIsLostAsync(text, reports) is { } refusal)
+        {
+            return refusal;
+        }
+
         var lines = text.Split('\n');
         var (number, old) = TokenLines.Of(text).First();
         var earlier = lines.Where(IsTemporary).Select(line => line[..^Temporary.Length]).ToList();
@@ -66,18 +72,74 @@ internal sealed class TokenRotation(Rotation rotation, string file)
             lines[number - 1] = first;
             string[] content = [.. lines.Where(line => !IsTemporary(line)), .. temporary.Select(t => t + Temporary)];
 
-            // Written in place, so that the file keeps its owner and its mode.
-            await File.WriteAllLinesAsync(file, content, CancellationToken.None);
-            using var client = new RaftClusterClient(rotation.Options with { Token = asked, TokenFile = null });
-            return await rotation.StepAsync(
+            // The file keeps a token as long as any node has it, or a repeated run would take it for somebody else's.
+            if (isAccepted)
+            {
+                await SaveAsync();
+            }
+
+            using var client = ClientWith(asked);
+            var stopped = await rotation.StepAsync(
                 goal,
-                (_, folder) => File.Copy(file, Path.Combine(folder, "admin-token")),
+                (_, folder) =>
+                {
+                    // The copy has the file's mode.
+                    var copy = Path.Combine(folder, "admin-token");
+                    File.Copy(file, copy);
+                    File.WriteAllLines(copy, content);
+                },
                 async member => await AcceptsAsync(client, member) == isAccepted
             );
+            if (stopped is null && !isAccepted)
+            {
+                await SaveAsync();
+            }
+
+            return stopped;
+
+            // Written in place, so that the file keeps its owner and its mode.
+            Task SaveAsync() => File.WriteAllLinesAsync(file, content, CancellationToken.None);
         }
 
         static bool IsTemporary(string line) => line.EndsWith(Temporary, StringComparison.Ordinal);
     }
+
+    /// <summary>
+    /// The nodes' files are replaced, so a token that only they have would be revoked. A node reports no tokens, but
+    /// their number.
+    /// </summary>
+    private async Task<Failure?> CheckNoTokenIsLostAsync(string text, Dictionary<string, NodeReport> reports)
+    {
+        foreach (var member in rotation.Members)
+        {
+            if (reports[member.Id].AdminTokenCount is not { } others)
+            {
+                await rotation.Context.Terminal.Error.WriteLineAsync(
+                    $"raftctl: {member.Id} runs a release before 0.5.0; it loses any token that {file} lacks."
+                );
+                continue;
+            }
+
+            foreach (var token in TokenLines.Of(text).Select(line => line.Text).Distinct())
+            {
+                using var client = ClientWith(token);
+                others -= await AcceptsAsync(client, member) ? 1 : 0;
+            }
+
+            if (others > 0)
+            {
+                return Rotation.Refusal(
+                    $"{member.Id} has tokens that {file} lacks, and would lose them ({others}): "
+                        + "add the other lines of its --admin-token-file to yours"
+                );
+            }
+        }
+
+        return null;
+    }
+
+    private RaftClusterClient ClientWith(string token) =>
+        new(rotation.Options with { Token = token, TokenFile = null });
 
     private async Task<bool> AcceptsAsync(RaftClusterClient client, ListedMember member)
     {

@@ -13,6 +13,9 @@ internal static class UndoCommand
     private const string ToTime = "--to-time";
     private const string ToRevision = "--to-revision";
 
+    /// <summary>How far the cluster's clock may be ahead of this one. A wrong time zone is further off.</summary>
+    private static readonly TimeSpan _clockTolerance = TimeSpan.FromMinutes(1);
+
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var table = new Option<string?>("--table")
@@ -106,9 +109,23 @@ internal static class UndoCommand
                 ? at
                 : null;
             var revision = ReadRevision(parsed.GetValue<string?>(ToRevision));
+            var now = terminal.Time.GetUtcNow();
+            if (time > now + _clockTolerance)
+            {
+                var message = $"{ToTime} is in the future: it is {time:u}, and now is {now:u}";
+                return context.Fail(ExitCodes.Usage, "usage", message, "Check its time zone.");
+            }
+
             if (parsed.GetValue(archive) is not { } location)
             {
-                return await FromHistoryAsync(context, live, run, time, revision);
+                var unused = archiveOptions
+                    .ToArguments(parsed)
+                    .Select(word => word.Split('=')[0])
+                    .FirstOrDefault(name => name is not (ToTime or ToRevision));
+                unused ??= parsed.GetValue(scratch) is null ? null : scratch.Name;
+                return unused is null
+                    ? await FromHistoryAsync(context, live, run, time, revision)
+                    : context.Fail(ExitCodes.Usage, "usage", $"{unused} needs {archive.Name}");
             }
 
             // The restore takes only times with seconds.

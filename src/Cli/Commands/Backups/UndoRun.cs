@@ -15,6 +15,9 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
     private const int ShownKeys = 10;
 
     private readonly List<string> _shownKeys = [];
+    private readonly List<string> _notes = [];
+    private string? _firstRejection;
+    private long _rejected;
     private long _missing;
     private long _changed;
     private long _unchanged;
@@ -43,7 +46,8 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             );
         }
 
-        if (definition.Leaderless is not null && revision is not null)
+        var existing = await live.Tables.GetAsync(Table, cancellation: context.Cancellation);
+        if ((definition.Leaderless ?? existing?.Leaderless) is not null && revision is not null)
         {
             return context.Fail(
                 ExitCodes.Rejected,
@@ -53,42 +57,100 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             );
         }
 
-        var wasDropped = await live.Tables.GetAsync(Table, cancellation: context.Cancellation) is null;
-        if (wasDropped && writes)
+        var columns = new ColumnChanges(definition, existing ?? definition);
+        if (columns.Unfillable is { } required)
         {
-            var ifAbsent = new WriteOptions { When = Precondition.Absent };
-            _ = await live.Tables.ReplaceAsync(
-                Table,
-                definition with
-                {
-                    Revision = null,
-                },
-                ifAbsent,
-                context.Cancellation
+            return context.Fail(
+                ExitCodes.Rejected,
+                "table-conflict",
+                $"{Table} has a new required column, {required}, for which the earlier rows have no value",
+                "Give that column a default, make it nullable or drop it. Nothing was written."
             );
         }
 
-        var writer = new RowImport(context, live, plan);
+        _notes.AddRange(existing is null ? DescribeLosses(definition) : columns.Describe());
+        if (existing is null && writes)
+        {
+            var ifAbsent = new WriteOptions { When = Precondition.Absent };
+            _ = await live.Tables.ReplaceAsync(Table, Unshared(definition), ifAbsent, context.Cancellation);
+        }
+
+        // A client may write a key after the comparison, and the put's condition keeps that row too. A table without a
+        // leader takes no condition, so there the row is read once more.
+        var readsFirst = plan.KeepsExisting && (existing ?? definition).Leaderless is not null;
+        var writer = new RowImport(context, live, readsFirst ? plan with { KeepsExisting = false } : plan);
+        var current = existing is null ? AsyncEnumerable.Empty<Row>() : List(live, options: null);
         await Parallel.ForEachAsync(
-            RowsToWrite(List(source, then), wasDropped ? AsyncEnumerable.Empty<Row>() : List(live, options: null)),
+            RowsToWrite(List(source, then), current, columns),
             new ParallelOptions { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation },
-            async (row, stop) =>
-            {
-                // A client may write the key after the comparison. The put's condition keeps that row too.
-                if (
-                    writes
-                    && await writer.PutAsync(row.Key, row, () => stop.IsCancellationRequested) is not PutResult.Refused
-                )
-                {
-                    _ = Interlocked.Increment(ref _written);
-                }
-            }
+            (row, stop) => writes ? WriteAsync(writer, row, readsFirst, stop) : ValueTask.CompletedTask
         );
         await PrintAsync(
-            new UndoLine(Table, revision, wasDropped, _missing, _changed, _unchanged, _newer, _leased, _written)
+            new(Table, revision, existing is null, _missing, _changed, _unchanged, _newer, _leased, _written, _notes)
         );
-        return ExitCodes.Ok;
+        return _rejected == 0
+            ? ExitCodes.Ok
+            : context.Fail(
+                ExitCodes.Rejected,
+                "rows-rejected",
+                $"{_rejected} rows do not fit the table as it is now, such as {_firstRejection}",
+                "The others were written. Change the table, and run this again."
+            );
     }
+
+    /// <summary>The other sites have moved on, and would take the old sharing for another table of this name.</summary>
+    private static TableDefinition Unshared(TableDefinition definition)
+    {
+        var alone = definition with { Revision = null, Sites = null, Home = null };
+        return alone.Leaderless is not null || alone.Conflicts is ConflictRule.Merge
+            ? alone
+            : alone with
+            {
+                Conflicts = null,
+                Columns = alone.Columns is { } all ? [.. all.Select(column => column with { Merge = null })] : null,
+            };
+    }
+
+    /// <summary>What a dropped table does not get back.</summary>
+    private IEnumerable<string> DescribeLosses(TableDefinition definition)
+    {
+        if (definition.Sites is { Count: > 0 } sites)
+        {
+            yield return $"it was shared by {string.Join(", ", sites)}, and comes back unshared: "
+                + $"'raftctl table share {Table} --with SITE' shares it";
+        }
+
+        if (definition is { Columns: not null, Leaderless: null })
+        {
+            yield return "any indexes, also unique ones, do not come back: 'raftctl index create' makes them";
+        }
+    }
+
+    private async ValueTask WriteAsync(RowImport writer, ImportedRow row, bool readsFirst, CancellationToken stop)
+    {
+        if (readsFirst && (await live.Table(Table).GetAsync(row.Key, cancellation: stop)).Row is not null)
+        {
+            return;
+        }
+
+        try
+        {
+            if (await writer.PutAsync(row.Key, row, () => stop.IsCancellationRequested) is not PutResult.Refused)
+            {
+                _ = Interlocked.Increment(ref _written);
+            }
+        }
+        catch (RaftClusterException unfit) when (unfit.Code is "malformed" or "unique-violation")
+        {
+            // One such row must not keep the others from coming back.
+            if (Interlocked.Increment(ref _rejected) == 1)
+            {
+                _firstRejection = $"{Shown(row.Key)}: {unfit.Problem?.Detail}";
+            }
+        }
+    }
+
+    private static string Shown(string key) => RowText.Shortened(RowText.Escaped(key), max: 100);
 
     private IAsyncEnumerable<Row> List(RaftClusterClient cluster, ReadOptions? options)
     {
@@ -100,6 +162,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
     private async IAsyncEnumerable<ImportedRow> RowsToWrite(
         IAsyncEnumerable<Row> earlier,
         IAsyncEnumerable<Row> current,
+        ColumnChanges columns,
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
     {
@@ -114,9 +177,14 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 
             var present = hasMore && now.Current.Key == row.Key ? now.Current : null;
             hasMore = present is null ? hasMore : await now.MoveNextAsync();
-            if (CountAndDecide(row, present))
+            var value = columns.Fit(row, present);
+            var isSame =
+                present is not null
+                && present.ContentType == row.ContentType
+                && columns.Fit(present, present).Span.SequenceEqual(value.Span);
+            if (CountAndDecide(row, present, isSame))
             {
-                yield return new ImportedRow(Line: 0, row.Key, row.Value)
+                yield return new ImportedRow(Line: 0, row.Key, value)
                 {
                     ContentType = plan.HasColumns ? null : row.ContentType,
                     IsLeased = row.Lease is not null,
@@ -137,13 +205,9 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         key != other && KeyText.ToBytes(key).AsSpan().SequenceCompareTo(KeyText.ToBytes(other)) < 0;
 
     /// <summary>Counts an earlier row, and returns whether it is written.</summary>
-    private bool CountAndDecide(Row row, Row? present)
+    private bool CountAndDecide(Row row, Row? present, bool isSame)
     {
-        if (
-            present is not null
-            && present.ContentType == row.ContentType
-            && present.Value.Span.SequenceEqual(row.Value.Span)
-        )
+        if (isSame)
         {
             _unchanged++;
             return false;
@@ -160,7 +224,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         var isWritten = present is null || !plan.KeepsExisting;
         if (isWritten && _shownKeys.Count < ShownKeys)
         {
-            _shownKeys.Add(RowText.Shortened(RowText.Escaped(row.Key), max: 100));
+            _shownKeys.Add(Shown(row.Key));
         }
 
         return isWritten;
@@ -180,6 +244,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         [
             $"{Table}, compared with {source}:",
             result.WasDropped ? $"  the table was dropped, and {(writes ? "is" : "would be")} created again" : null,
+            .. _notes.Select(note => $"  {note}"),
             $"  {_missing} rows are gone, and {are} brought back",
             $"  {_changed} were changed, and "
                 + (plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{are} replaced"),
@@ -207,5 +272,6 @@ internal sealed record UndoLine(
     long Unchanged,
     long Newer,
     long Leased,
-    long Written
+    long Written,
+    IReadOnlyList<string> Notes
 );

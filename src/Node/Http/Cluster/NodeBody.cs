@@ -31,6 +31,7 @@ internal sealed record NodeBody(
     [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]
         CertificateBody? Certificate,
+    [Described("How many different tokens its `--admin-token-file` has, if it has one.")] int? AdminTokenCount,
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
     decimal MaxClockSkewMs,

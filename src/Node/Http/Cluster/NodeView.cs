@@ -91,6 +91,7 @@ internal static class NodeView
                     [.. Platform.Security.NodeCertificates.NamesOf(certificate)]
                 )
                 : null,
+            AdminTokenCount: options.Security.Admins?.Count,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
             MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),

@@ -50,6 +50,9 @@ internal sealed partial class AdminTokens
     /// <summary>The token that this node presents to other nodes.</summary>
     public string NodeToken => _files.Current.First;
 
+    /// <summary>The number of different tokens.</summary>
+    public int Count => _files.Current.Hashes.Length;
+
     /// <summary>
     /// Whether a token is in the file. The comparison takes constant time, so it does not reveal how much of a token is
     /// right.
@@ -110,7 +113,10 @@ internal sealed partial class AdminTokens
             }
 
             return tokens.Count > 0
-                ? new TokenSet(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
+                ? new TokenSet(
+                    tokens[0],
+                    [.. tokens.Distinct().Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))]
+                )
                 : throw new InvalidDataException(
                     $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
                         + DescribeLikelyToken(text)

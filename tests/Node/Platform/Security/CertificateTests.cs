@@ -350,6 +350,28 @@ public sealed class CertificateTests : IDisposable
         );
     }
 
+    [Fact]
+    public void Advice_for_an_expired_authority_is_not_to_renew()
+    {
+        var ended = Path.Combine(_folder, "ended");
+        CertificateFiles.MakeAuthority(ended, TimeSpan.FromDays(1), _now - TimeSpan.FromDays(2));
+        CertificateFiles.MakeNode(ended, "n1", [], TimeSpan.FromDays(1), _now - TimeSpan.FromDays(2));
+        var files = Files(ended, "n1");
+        using var expired = X509CertificateLoader.LoadCertificateFromFile(files.Certificate);
+        var trust = new RaftCluster.Client.ServerTrust(
+            new RaftCluster.Client.AuthoritiesFile(files.Authorities).Newest
+        );
+        var cause = new System.Security.Authentication.AuthenticationException(
+            trust.ValidationError("n1", expired, null, SslPolicyErrors.None)
+        );
+
+        var advice = Failure.OfMismatch(
+            new("unreachable", RaftCluster.Client.Outcome.NotApplied, endpoint: null, cause)
+        );
+
+        Assert.Equal(Failure.ExpiredAuthorityHint, advice);
+    }
+
     /// <summary>what is wrong with which file → what is said</summary>
     public static TheoryData<string, string, string> Broken =>
         new()

@@ -1,0 +1,69 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>How a table's columns differ from its earlier ones, and how an earlier row fits them.</summary>
+internal sealed class ColumnChanges
+{
+    private static readonly JsonDocumentOptions _deep = new() { MaxDepth = 256 };
+
+    private readonly Column[] _now;
+    private readonly Dictionary<string, Column> _then;
+    private readonly Column[] _added;
+    private readonly string[] _dropped;
+    private readonly string[] _altered;
+
+    internal ColumnChanges(TableDefinition then, TableDefinition now)
+    {
+        _now = [.. now.Columns ?? []];
+        _then = (then.Columns ?? []).ToDictionary(column => column.Name);
+
+        // Without columns, rows may have any members.
+        var bothHaveColumns = then.Columns is not null && now.Columns is not null;
+        _added = bothHaveColumns ? Array.FindAll(_now, column => !_then.ContainsKey(column.Name)) : [];
+        _dropped = bothHaveColumns ? [.. _then.Keys.Except(_now.Select(column => column.Name))] : [];
+        _altered = [.. _now.Where(column => then.Columns is null || IsAltered(column)).Select(column => column.Name)];
+
+        bool IsAltered(Column column) =>
+            _then.TryGetValue(column.Name, out var old)
+            && (old.Type, old.Format, old.Nullable) != (column.Type, column.Format, column.Nullable);
+    }
+
+    /// <summary>A new column that needs a value, which no earlier row has; null if there is none.</summary>
+    internal string? Unfillable => Array.Find(_added, column => column is { Nullable: false, Default: null })?.Name;
+
+    /// <summary>One line for each kind of difference.</summary>
+    internal IEnumerable<string> Describe() =>
+        new (string Verb, string[] Names, string Effect)[]
+        {
+            ("dropped", _dropped, "their values are left out"),
+            ("added", [.. _added.Select(column => column.Name)], "rows keep their values there, or get the defaults"),
+            ("changed", _altered, "a row that does not fit them is rejected"),
+        }
+            .Where(kind => kind.Names.Length > 0)
+            .Select(kind => $"columns were {kind.Verb} since ({string.Join(", ", kind.Names)}): {kind.Effect}");
+
+    /// <summary>Returns a row without the dropped columns, and with the live row's values in the added ones.</summary>
+    internal ReadOnlyMemory<byte> Fit(Row row, Row? present)
+    {
+        if (_added.Length + _dropped.Length == 0)
+        {
+            return row.Value;
+        }
+
+        var (earlier, newer) = (MembersOf(row), present is null ? [] : MembersOf(present));
+        var members = _now.Select(column =>
+            (_then.ContainsKey(column.Name) ? earlier : newer).GetValueOrDefault(column.Name)
+        );
+        return Encoding.UTF8.GetBytes($"{{{string.Join(',', members.OfType<string>())}}}");
+    }
+
+    /// <summary>Each member as it is written, so that numbers keep their digits and text its escapes.</summary>
+    private static Dictionary<string, string> MembersOf(Row row)
+    {
+        using var json = JsonDocument.Parse(row.Value, _deep);
+        return json.RootElement.EnumerateObject().ToDictionary(member => member.Name, member => member.ToString());
+    }
+}
