@@ -157,8 +157,10 @@ internal static class Proposals
         {
             var probe = await node.Consensus.ProposeAsync(KeyProbe.Encode(key), Durability.Quorum, deadline.Token);
 
-            // The probe fails on its requirement if no outcome is stored. Any other result is final.
-            return IsTableChanged(probe) ? null : new Decision(probe, Rejection: null);
+            // A stored outcome is final, and so is a failure of the probe itself.
+            return probe is Proposal.Done done && KeyProbe.IsMiss(done.Outcome)
+                ? null
+                : new Decision(probe, Rejection: null);
         }
 
         // Without a key, wait as a linearizable read does.

@@ -15,8 +15,11 @@ internal static class DeviceRows
     /// </summary>
     private const int FreeBytes = 512;
 
-    /// <summary>Stores a device's outcome.</summary>
-    /// <returns>A message if the token's quota is exceeded; otherwise null.</returns>
+    /// <summary>Stores a device's outcome, whose token must be that of the sender's limit.</summary>
+    /// <returns>
+    /// A message if the token's quota is exceeded; otherwise null. With a message, the caller must fail the
+    /// transaction, which discards what was written here.
+    /// </returns>
     public static string? Store(Overlay rows, UploadSender sender, DeviceRecord record)
     {
         var value = record.ToBytes();

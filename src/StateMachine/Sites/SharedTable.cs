@@ -14,18 +14,21 @@ namespace RaftCluster.StateMachine.Sites;
 internal sealed class SharedTable(string name)
 {
     /// <summary>
-    /// The vector of forgotten tombstones keeps this many of the latest origins. Only a site that goes back to before
+    /// The vector of forgotten tombstones keeps this many of the newest origins. Only a site that goes back to before
     /// all of them could send a write of an earlier one.
     /// </summary>
     private const int MaxForgottenOrigins = 10_000;
 
-    /// <summary>The first page format of sites that make up for folded origins.</summary>
+    /// <summary>
+    /// The first page format of sites that can merge a row whose vector lacks its ended origins. They look for those in
+    /// the table's vector instead.
+    /// </summary>
     private const int PagesWithFolds = 4;
 
     private VersionVector? _forgotten;
 
     /// <summary>The part of <see cref="_forgotten"/> that has not ended; null until it is needed.</summary>
-    private VersionVector? _latestForgotten;
+    private VersionVector? _forgottenNotEnded;
 
     public string Name => name;
 
@@ -108,7 +111,7 @@ internal sealed class SharedTable(string name)
 
     /// <summary>
     /// The vector with which a new row starts. Its key may have had a tombstone that is forgotten by now, and the write
-    /// must replace all that such a delete replaced. Ended origins are left out if all sites make up for them.
+    /// must replace all that such a delete replaced. Ended origins are left out if all sites accept such rows.
     /// </summary>
     public VersionVector SeenByNewRow(Overlay rows, SharedTables shared)
     {
@@ -118,10 +121,11 @@ internal sealed class SharedTable(string name)
             return forgotten;
         }
 
-        // The write itself ends the origin that this site has used before.
-        _latestForgotten ??= WithoutEnded(forgotten, EndedOrigins.In(forgotten));
-        var written = _latestForgotten.With(Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
-        var seen = WithoutEnded(_latestForgotten, EndedOrigins.In(written));
+        // The write itself ends the origin that this site has used before. So add it to the vector, see which origins
+        // have then ended, and leave those out. Its time is at least 1, because a vector reads 0 as no write.
+        _forgottenNotEnded ??= WithoutEnded(forgotten, EndedOrigins.In(forgotten));
+        var written = _forgottenNotEnded.With(Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
+        var seen = WithoutEnded(_forgottenNotEnded, EndedOrigins.In(written));
         var isShorter = seen.Origins.Length < forgotten.Origins.Length;
         return isShorter && DoOthersAccept(rows, shared, PagesWithFolds) ? seen : forgotten;
 
@@ -143,7 +147,7 @@ internal sealed class SharedTable(string name)
         }
 
         _forgotten = Forgotten(rows).With(seen);
-        _latestForgotten = null;
+        _forgottenNotEnded = null;
         if (shared.UsesRulesV4 && _forgotten.Origins.Length > MaxForgottenOrigins)
         {
             var latestFirst = _forgotten.Origins.OrderByDescending(static entry => entry.Number);

@@ -167,6 +167,8 @@ internal sealed class TableCreateCommand
                 );
             }
 
+            // A node keeps omitted sites if anything else changes. A user who has edited the output of 'table get' and
+            // passes its revision has removed them on purpose, so send an empty list.
             if (await RemovesSitesAsync(client, table, json, options.When, context.Cancellation))
             {
                 var unshared = JsonNode.Parse(json)!.AsObject();

@@ -56,8 +56,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
 
         // Whether the link has passed revisions that did real work at the other site. head.Moved is false if this
         // page's revisions only store the positions of that site's own links.
-        var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
-        var isPositionDue = head.IsAwaited || IsPositionDue(site, head, hasPassedWrites);
+        var isAwaitedBySession = head.IsAwaited;
+        var hasPassedWrites = cursor.HasPassedWrites || head.Moved || isAwaitedBySession;
+        var isPositionDue = isAwaitedBySession || IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
 
         // The last reason concerns tables in which only a row's home site may write it. This site forwards a client's
@@ -65,8 +66,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            var idleSince = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
-            await StorePageAsync(site with { IdleSince = idleSince }, head, incoming, copied, stop);
+            // Third sites are told the mark from before the link fell idle, so that its idle pages give them no work.
+            var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
+            await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }
 
         cursor.Pass(head, hasPassedWrites);
@@ -141,10 +143,11 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // Sessions may wait for a third site's position, or for a revision that a restarted node could not judge.
-        var helpsSessions =
-            !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? [])
-            || head.Next - site.Position > SharedRevision.MaxSkipped;
+        // A session here may wait for a third site's position. And a restarted node of the other site searches only so
+        // many revisions for its last shared write, so its tokens may name any revision before those.
+        var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
+        var isBeyondSearch = head.Next - site.Position > SharedRevision.MaxSkipped;
+        var helpsSessions = hasNewThirdSitePositions || isBeyondSearch;
         return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
     }
 
