@@ -19,6 +19,7 @@ internal static partial class BenchCommand
         new("Puts the same load on this product and on etcd, in turn.")
         {
             CostBesideEtcd(),
+            TablesBesidePostgres(),
             SignInCost(),
             WholeSuite(),
             Growth(),
@@ -287,6 +288,31 @@ internal static partial class BenchCommand
             },
             ProgramOption()
         );
+
+    /// <summary>Gives a command the node's program and a data folder, which is removed afterwards.</summary>
+    private static Command WithNode(Command command, Func<ParseResult, string, string, CancellationToken, Task> measure)
+    {
+        var (folder, program) = RecoveryOptions();
+        command.Add(folder);
+        command.Add(program);
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(async () =>
+                {
+                    var data = Directory.CreateDirectory(DataFolderIn(parsed.GetRequiredValue(folder)));
+                    try
+                    {
+                        await measure(parsed, parsed.GetValue(program) ?? Repository.Node(), data.FullName, stop);
+                        return 0;
+                    }
+                    finally
+                    {
+                        data.Delete(recursive: true);
+                    }
+                })
+        );
+        return command;
+    }
 
     private static Option<string?> ProgramOption() =>
         new("--program")

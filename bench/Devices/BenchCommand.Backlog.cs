@@ -13,33 +13,20 @@ internal static partial class BenchCommand
         {
             Description = "New rows, edits of one row, or edits of one row that the cluster rejects.",
         };
-        var (folder, program) = RecoveryOptions();
         var command = new Command("backlog", "Measures how a device's upload grows with its offline writes.")
         {
             writes,
             kind,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
-                {
-                    var data = Directory.CreateDirectory(DataFolderIn(parsed.GetRequiredValue(folder)));
-                    try
-                    {
-                        var run = new BacklogRun(parsed.GetValue(program) ?? Repository.Node(), data.FullName, stop);
-                        Console.WriteLine(BacklogRun.Head);
-                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), parsed.GetValue(writes)));
-                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), 10 * parsed.GetValue(writes)));
-                        return 0;
-                    }
-                    finally
-                    {
-                        data.Delete(recursive: true);
-                    }
-                })
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                var run = new BacklogRun(node, data, stop);
+                Console.WriteLine(BacklogRun.Head);
+                Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), parsed.GetValue(writes)));
+                Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), 10 * parsed.GetValue(writes)));
+            }
         );
-        return command;
     }
 }

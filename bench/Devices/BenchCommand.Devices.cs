@@ -20,38 +20,24 @@ internal static partial class BenchCommand
         {
             Description = "Also measures this program of pouchdb-server.",
         }.AcceptExistingOnly();
-        var (folder, program) = RecoveryOptions();
         var command = new Command("devices", "Measures a device's upload of offline writes, and its first download.")
         {
             writes,
             rows,
             pouch,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                var run = new DevicesRun(data, parsed.GetValue(writes), parsed.GetValue(rows), stop);
+                Console.WriteLine(DevicesRun.Head);
+                Console.WriteLine(await run.MeasureAsync(node));
+                if (parsed.GetValue(pouch) is { } server)
                 {
-                    var data = Directory.CreateDirectory(DataFolderIn(parsed.GetRequiredValue(folder))).FullName;
-                    try
-                    {
-                        var run = new DevicesRun(data, parsed.GetValue(writes), parsed.GetValue(rows), stop);
-                        Console.WriteLine(DevicesRun.Head);
-                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(program) ?? Repository.Node()));
-                        if (parsed.GetValue(pouch) is { } server)
-                        {
-                            Console.WriteLine(await run.MeasurePouchAsync(server.FullName));
-                        }
-
-                        return 0;
-                    }
-                    finally
-                    {
-                        Directory.Delete(data, recursive: true);
-                    }
-                })
+                    Console.WriteLine(await run.MeasurePouchAsync(server.FullName));
+                }
+            }
         );
-        return command;
     }
 }

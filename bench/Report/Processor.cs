@@ -29,6 +29,27 @@ internal readonly partial record struct Processor(double Machine, double Servers
     public Processor Since(Processor before) =>
         new(Machine - before.Machine, Servers - before.Servers, Generator - before.Generator, Idle - before.Idle);
 
+    /// <summary>The seconds that a server used with its child processes, whether or not they have ended.</summary>
+    public static double OfFamily(int process)
+    {
+        // A child that ends between the reads would count twice or not at all, so they are repeated then.
+        while (true)
+        {
+            var ended = OfEndedChildren();
+            var children = File.ReadAllText($"/proc/{process}/task/{process}/children")
+                .Split(' ', StringSplitOptions.RemoveEmptyEntries);
+            var running = children.Sum(child => Used((int)Number(child)));
+            if (ended == OfEndedChildren())
+            {
+                return Used(process) + running + ended;
+            }
+        }
+
+        // cutime and cstime
+        double OfEndedChildren() =>
+            File.ReadAllText($"/proc/{process}/stat").Split(") ")[^1].Split(' ')[13..15].Sum(Number) / TicksPerSecond;
+    }
+
     private static double Busy()
     {
         // cpu user nice system idle iowait irq softirq steal …

@@ -22,46 +22,27 @@ internal static partial class BenchCommand
             name => RowEdit.All.FirstOrDefault(edit => edit.Name == name) ?? throw new FormatException($"use {names}")
         );
         var writes = Number("--writes", "How many writes are measured for each line.", 12, 2, 96);
-        var (folder, program) = RecoveryOptions();
         var command = new Command("merged-rows", "Measures what a small change of a large merged row costs two sites.")
         {
             sizes,
             edits,
             writes,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                await using var run = new MergedRowsRun(node, data, stop);
+                await run.StartAsync();
+                Console.WriteLine(MergedRowsRun.Head);
+                foreach (var edit in parsed.GetRequiredValue(edits))
                 {
-                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
-                    Directory.CreateDirectory(data);
-                    try
+                    foreach (var size in parsed.GetRequiredValue(sizes))
                     {
-                        await using var run = new MergedRowsRun(
-                            parsed.GetValue(program) ?? Repository.Node(),
-                            data,
-                            stop
-                        );
-                        await run.StartAsync();
-                        Console.WriteLine(MergedRowsRun.Head);
-                        foreach (var edit in parsed.GetRequiredValue(edits))
-                        {
-                            foreach (var size in parsed.GetRequiredValue(sizes))
-                            {
-                                await run.MeasureAsync(edit, size, parsed.GetValue(writes));
-                            }
-                        }
+                        await run.MeasureAsync(edit, size, parsed.GetValue(writes));
                     }
-                    finally
-                    {
-                        Directory.Delete(data, recursive: true);
-                    }
-
-                    return 0;
-                })
+                }
+            }
         );
-        return command;
     }
 }

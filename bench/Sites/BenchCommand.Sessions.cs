@@ -18,37 +18,21 @@ internal static partial class BenchCommand
             1000
         );
         var moves = Number("--moves", "How many waits of each kind are measured.", 50, 1, 10_000);
-        var (folder, program) = RecoveryOptions();
         var command = new Command("sessions", "Measures what a session token of another site costs a read.")
         {
             nodes,
             pairs,
             moves,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
-                {
-                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
-                    Directory.CreateDirectory(data);
-                    try
-                    {
-                        var node = parsed.GetValue(program) ?? Repository.Node();
-                        await using var run = new SessionsRun(node, data, parsed.GetValue(nodes), stop);
-                        await run.StartAsync();
-                        await run.MeasureCostAsync(parsed.GetValue(pairs));
-                        await run.MeasureWaitsAsync(parsed.GetValue(moves));
-                    }
-                    finally
-                    {
-                        Directory.Delete(data, recursive: true);
-                    }
-
-                    return 0;
-                })
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                await using var run = new SessionsRun(node, data, parsed.GetValue(nodes), stop);
+                await run.StartAsync();
+                await run.MeasureCostAsync(parsed.GetValue(pairs));
+                await run.MeasureWaitsAsync(parsed.GetValue(moves));
+            }
         );
-        return command;
     }
 }

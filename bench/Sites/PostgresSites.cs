@@ -14,25 +14,18 @@ namespace RaftCluster.Bench.Sites;
 internal sealed class PostgresSites(string programs, string folder, bool syncs) : ISitePair
 {
     private readonly int[] _ports = ServerProcess.FreePorts(2);
-    private readonly List<string> _started = [];
+    private readonly Postgres _postgres = new(programs, folder);
     private readonly List<Process> _sessions = [];
 
     public string Name => syncs ? "pglogical, both sides synced" : "pglogical, subscriber not synced";
 
     public async Task StartAsync(CancellationToken stop)
     {
-        Directory.CreateDirectory(folder);
-        _ = Environment.IsPrivilegedProcess ? await RunAsync(["chown", "postgres", folder], stop) : null;
         for (var at = 0; at < _ports.Length; at++)
         {
-            var data = Path.Combine(folder, $"{at}");
-            _ = await RunAsync(Command("initdb", "--no-sync", "-A", "trust", "-U", "postgres", data), stop);
-            await File.AppendAllLinesAsync(
-                Path.Combine(data, "postgresql.conf"),
+            _ = await _postgres.StartServerAsync(
+                _ports[at],
                 [
-                    $"port={_ports[at]}",
-                    "listen_addresses='127.0.0.1'",
-                    "unix_socket_directories=''",
                     "max_connections=300",
                     "wal_level=logical",
                     "track_commit_timestamp=on",
@@ -42,9 +35,7 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
                 ],
                 stop
             );
-            _started.Add(data);
-            _ = await RunAsync(Command("pg_ctl", "start", "-w", "-D", data, "-l", Path.Combine(data, "log.txt")), stop);
-            _sessions.Add(Start(Command("psql", "-XqAt", "-v", "ON_ERROR_STOP=1", Address(at))));
+            _sessions.Add(_postgres.Start(_postgres.Command("psql", "-XqAt", "-v", "ON_ERROR_STOP=1", Address(at))));
             _ = await AskAsync(
                 at,
                 $"create extension pglogical; create table bench (key text primary key, text text); "
@@ -93,8 +84,8 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
             $"\\set key random(1, 9000000000000000000)\ninsert into bench values (:key, '{ISitePair.Text}');\n",
             stop
         );
-        var said = await RunAsync(
-            Command(
+        var said = await _postgres.RunAsync(
+            _postgres.Command(
                 "pgbench",
                 "-n",
                 "-M",
@@ -129,45 +120,10 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
             session.Dispose();
         }
 
-        await Task.WhenAll(
-            _started.Select(data =>
-                RunAsync(Command("pg_ctl", "stop", "-m", "immediate", "-D", data), CancellationToken.None)
-            )
-        );
+        await _postgres.DisposeAsync();
     }
 
-    private string Address(int site) => $"host=127.0.0.1 port={_ports[site]} user=postgres dbname=postgres";
-
-    /// <summary>PostgreSQL does not run as root, so root runs it as the user that its package made.</summary>
-    private string[] Command(string program, params string[] arguments) =>
-        [
-            .. Environment.IsPrivilegedProcess
-                ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env"]
-                : (string[])[],
-            Path.Combine(programs, program),
-            .. arguments,
-        ];
-
-    private Process Start(string[] command) =>
-        Process.Start(
-            new ProcessStartInfo(command[0], command[1..])
-            {
-                WorkingDirectory = folder,
-                RedirectStandardInput = true,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            }
-        )!;
-
-    private async Task<string> RunAsync(string[] command, CancellationToken stop)
-    {
-        using var process = Start(command);
-        var said = string.Concat(
-            await Task.WhenAll(process.StandardOutput.ReadToEndAsync(stop), process.StandardError.ReadToEndAsync(stop))
-        );
-        await process.WaitForExitAsync(stop);
-        return process.ExitCode == 0 ? said : throw new IOException($"{string.Join(' ', command)}: {said}");
-    }
+    private string Address(int site) => Postgres.AddressOf(_ports[site]);
 
     /// <summary>Runs statements that return one line.</summary>
     private async Task<string> AskAsync(int site, string statements, CancellationToken stop)

@@ -11,38 +11,20 @@ internal static partial class BenchCommand
     {
         var nodes = Number("--nodes", "How many nodes.", 1, 1, 7);
         var jobs = Number("--jobs", "How many jobs each row measures.", 2_400, 1, 1_000_000);
-        var (folder, program) = RecoveryOptions();
         var command = new Command("jobs", "Measures what a job costs, alone and beside events that wait for a retry.")
         {
             nodes,
             jobs,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
-                {
-                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
-                    Directory.CreateDirectory(data);
-                    try
-                    {
-                        await using var servers = new RaftServers(parsed.GetValue(program) ?? Repository.Node(), data)
-                        {
-                            Count = parsed.GetValue(nodes),
-                        };
-                        await servers.StartAsync(stop);
-                        using var run = new JobsRun(servers, await servers.NodeAsync(Load.Via.Leader, stop), stop);
-                        await run.MeasureAsync(parsed.GetValue(jobs));
-                    }
-                    finally
-                    {
-                        Directory.Delete(data, recursive: true);
-                    }
-
-                    return 0;
-                })
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                await using var servers = new RaftServers(node, data) { Count = parsed.GetValue(nodes) };
+                await servers.StartAsync(stop);
+                using var run = new JobsRun(servers, await servers.NodeAsync(Load.Via.Leader, stop), stop);
+                await run.MeasureAsync(parsed.GetValue(jobs));
+            }
         );
-        return command;
     }
 }

@@ -19,55 +19,31 @@ internal static partial class BenchCommand
             100_000_000
         );
         var duration = Span("--duration", "How long each round of puts lasts.", "4s");
-        var (folder, program) = RecoveryOptions();
         var command = new Command("webhooks", "Measures how fast a subscription pushes, and what that costs writers.")
         {
             nodes,
             clients,
             rows,
             duration,
-            folder,
-            program,
         };
-        command.SetAction(
-            (parsed, stop) =>
-                OrOneLineAsync(async () =>
+        return WithNode(
+            command,
+            async (parsed, node, data, stop) =>
+            {
+                await using var receiver = await CountingReceiver.StartAsync(stop);
+                await using var servers = new RaftServers(node, data, "--webhook-allow", "127.0.0.1")
                 {
-                    var data = DataFolderIn(parsed.GetRequiredValue(folder));
-                    Directory.CreateDirectory(data);
-                    try
-                    {
-                        await using var receiver = await CountingReceiver.StartAsync(stop);
-                        await using var servers = new RaftServers(
-                            parsed.GetValue(program) ?? Repository.Node(),
-                            data,
-                            "--webhook-allow",
-                            "127.0.0.1"
-                        )
-                        {
-                            Count = parsed.GetValue(nodes),
-                        };
-                        await servers.StartAsync(stop);
-                        using var run = new WebhooksRun(
-                            servers,
-                            await servers.NodeAsync(Load.Via.Leader, stop),
-                            receiver,
-                            stop
-                        );
-                        await run.MeasureAsync(
-                            parsed.GetValue(rows),
-                            parsed.GetValue(clients),
-                            parsed.GetValue(duration)
-                        );
-                    }
-                    finally
-                    {
-                        Directory.Delete(data, recursive: true);
-                    }
-
-                    return 0;
-                })
+                    Count = parsed.GetValue(nodes),
+                };
+                await servers.StartAsync(stop);
+                using var run = new WebhooksRun(
+                    servers,
+                    await servers.NodeAsync(Load.Via.Leader, stop),
+                    receiver,
+                    stop
+                );
+                await run.MeasureAsync(parsed.GetValue(rows), parsed.GetValue(clients), parsed.GetValue(duration));
+            }
         );
-        return command;
     }
 }
