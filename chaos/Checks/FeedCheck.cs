@@ -19,19 +19,44 @@ internal static class FeedCheck
         var events = new Dictionary<long, FeedRecord>();
         return
         [
-            .. Gaps(feed),
+            .. Gaps(feed, MustHaveEvent(feed, operations)),
             .. Differences(feed, events),
             .. Told(events, operations),
             .. FromNowhere(events, operations),
         ];
     }
 
-    private static IEnumerable<Violation> Gaps(IEnumerable<FeedRecord> feed)
+    /// <summary>
+    /// Every revision has an event, except those that only change an index. Nobody is told their numbers, so a run
+    /// with indexes requires the revisions that any write, read or event shows to have changed a row.
+    /// </summary>
+    private static Func<long, bool> MustHaveEvent(
+        IEnumerable<FeedRecord> feed,
+        IReadOnlyCollection<Operation> operations
+    )
+    {
+        if (!operations.Any(operation => operation.Workload == Workload.Indexed))
+        {
+            return static _ => true;
+        }
+
+        var done = operations.Where(operation => operation is { Outcome: Outcome.Ok, IsLeaderless: false }).ToList();
+        HashSet<long?> known =
+        [
+            .. feed.Select(record => record.Revision),
+            .. done.Where(AcknowledgedWrites.MakesARevision).Select(write => write.Revision),
+            .. done.Select(read => read.RowRevision),
+            .. done.SelectMany(list => list.Rows ?? []).Select(row => row.Revision),
+        ];
+        return revision => known.Contains(revision);
+    }
+
+    private static IEnumerable<Violation> Gaps(IEnumerable<FeedRecord> feed, Func<long, bool> mustHaveEvent)
     {
         var last = new Dictionary<int, FeedRecord>();
         foreach (var change in feed)
         {
-            if (last.TryGetValue(change.Consumer, out var before) && change.Revision != before.Revision + 1)
+            if (last.TryGetValue(change.Consumer, out var before) && !Follows(before.Revision, change.Revision))
             {
                 yield return new Violation(
                     Promise.TheFeedIsTheLog,
@@ -43,6 +68,9 @@ internal static class FeedCheck
 
             last[change.Consumer] = change;
         }
+
+        bool Follows(long before, long revision) =>
+            revision > before && !Enumerable.Sequence(before, revision, 1).Skip(1).SkipLast(1).Any(mustHaveEvent);
     }
 
     private static IEnumerable<Violation> Differences(IEnumerable<FeedRecord> feed, Dictionary<long, FeedRecord> events)

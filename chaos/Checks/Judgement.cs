@@ -1,5 +1,6 @@
 using RaftCluster.Chaos.Checks.Registers;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Indexes;
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Subscriptions;
 
@@ -87,6 +88,19 @@ internal sealed record Judgement(
         CheckOf(Workload.Lock, "locks exclude, by a fenced counter", LockCheck.Judge);
         CheckOf(Workload.Lease, "leases", LeaseCheck.Judge);
         CheckOf(Workload.Table, "tables, each column", TableCheck.Judge);
+        var pairs = IndexCheck.Pairs(history.Of(Workload.Indexed));
+        Check(
+            "indexes equal scans, and verify",
+            pairs.Count,
+            IndexCheck.ReadsEqualScans(pairs).Concat((history.End?.Violations ?? []).Where(IsOfIndexes).Select(Ended))
+        );
+        Check(
+            "unique values, at every revision",
+            history.Feed.Sum(record =>
+                record.Changes.Count(change => change is { Table: IndexedTable.Name, Value: not null })
+            ),
+            IndexCheck.ValuesAreUnique(history.Feed)
+        );
         CheckOf(
             Workload.Copied,
             "linearizable without a leader",
@@ -143,7 +157,7 @@ internal sealed record Judgement(
             "disks and ends of nodes",
             history.Run?.Nodes.Count ?? 0,
             (history.End?.Violations ?? [])
-                .Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation))
+                .Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation) && !IsOfIndexes(violation))
                 .Select(Ended)
         );
         return new Judgement(violations, unjudged, checks);
@@ -163,6 +177,8 @@ internal sealed record Judgement(
     private static bool IsOfBackups(EndViolation violation) => violation.Promise == nameof(Promise.BackupsRestore);
 
     private static bool IsOfCopies(EndViolation violation) => violation.Promise == nameof(Promise.CopiesConverge);
+
+    private static bool IsOfIndexes(EndViolation violation) => violation.Promise == nameof(Promise.IndexesMatchRows);
 
     private static Violation Ended(EndViolation violation) =>
         new(Enum.Parse<Promise>(violation.Promise), violation.Subject, violation.Expected, violation.Found);

@@ -105,6 +105,12 @@ internal enum Promise
     /// <summary>The pages of a list have each key once, in order.</summary>
     ListsAreInOrder,
 
+    /// <summary>An index has exactly the rows of its table, in its order, at every revision.</summary>
+    IndexesMatchRows,
+
+    /// <summary>No revision has two rows with the same value in a unique index.</summary>
+    UniqueValuesAreUnique,
+
     /// <summary>With the same live data, memory, files and the time of a start level off.</summary>
     AgeCostsNothing,
 

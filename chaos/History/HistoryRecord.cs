@@ -38,6 +38,9 @@ internal sealed record RunRecord : HistoryRecord
     /// <summary>Whether the tables without a leader were placed.</summary>
     public bool? Placed { get; init; }
 
+    /// <summary>Whether the run was asked to use indexes.</summary>
+    public bool? Indexes { get; init; }
+
     /// <summary>Faults that can't be injected here, with the reason.</summary>
     public IReadOnlyDictionary<string, string> Skipped { get; init; } = new Dictionary<string, string>();
 }

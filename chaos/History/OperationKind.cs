@@ -50,6 +50,9 @@ internal enum OperationKind
 
     /// <summary>Took a backup.</summary>
     Save,
+
+    /// <summary>Any write to the table with indexes. The key is its method and target.</summary>
+    Change,
 }
 
 /// <summary>The outcome of an operation, as its client knows it.</summary>

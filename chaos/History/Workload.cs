@@ -30,6 +30,9 @@ internal static class Workload
     /// <summary>Rows of a table, with typed columns.</summary>
     public const string Table = "table";
 
+    /// <summary>Rows of a table with indexes.</summary>
+    public const string Indexed = "indexed";
+
     /// <summary>Rows of a table without a leader, with majorities.</summary>
     public const string Copied = "copied";
 

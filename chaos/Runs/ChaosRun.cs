@@ -157,7 +157,12 @@ internal sealed class ChaosRun : IAsyncDisposable
             Group = group,
             Network = network,
             Journal = journal,
-            World = new ClientWorld(group.Nodes, journal) { IsPlaced = options.Placed, Rest = options.Slow ? 15 : 1 },
+            World = new ClientWorld(group.Nodes, journal)
+            {
+                IsPlaced = options.Placed,
+                UsesIndexes = options.Indexes,
+                Rest = options.Slow ? 15 : 1,
+            },
             Violate = violation => run!.Violate(violation),
             Folder = options.Folder,
             Stop = stop,

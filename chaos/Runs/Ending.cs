@@ -1,6 +1,7 @@
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.Indexes;
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Workloads;
 
@@ -20,6 +21,12 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
     {
         tell("waiting for leases to end");
         await AuditAsync();
+        if (load.HasIndexes)
+        {
+            tell("verifying indexes");
+            (await IndexedTable.VerifyAsync(world, _bound)).ForEach(context.Violate);
+        }
+
         tell("comparing copies");
         await CopyAudit.RunAllAsync(context);
         tell("comparing nodes");

@@ -1,4 +1,5 @@
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Indexes;
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Workloads;
 
@@ -101,6 +102,12 @@ internal sealed class Load : IDisposable
 
         _world = world;
         Feeds = [new FeedConsumer(world, Next()), new FeedConsumer(world, Next())];
+        if (world.UsesIndexes)
+        {
+            _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new IndexWriter(world, Next())));
+            _clients.AddRange([new IndexReader(world, Next()), new IndexRebuilder(world, Next())]);
+        }
+
         Counters = times;
         _teller = _clients.OfType<BankClient>().First();
     }
@@ -111,6 +118,9 @@ internal sealed class Load : IDisposable
     /// <summary>How many counters there are.</summary>
     public int Counters { get; }
 
+    /// <summary>Whether clients use indexes. They are left out at the beginning if the nodes have none.</summary>
+    public bool HasIndexes => _clients.OfType<IndexClient>().Any();
+
     /// <summary>Defines the table, opens the accounts, and starts all clients.</summary>
     public async Task BeginAsync()
     {
@@ -118,6 +128,11 @@ internal sealed class Load : IDisposable
         if (!await CopyClient.DefineAsync(_world))
         {
             _clients.RemoveAll(client => client is CopyClient);
+        }
+
+        if (HasIndexes && !await IndexedTable.DefineAsync(_world))
+        {
+            _clients.RemoveAll(client => client is IndexClient);
         }
 
         await _teller.OpenAsync();

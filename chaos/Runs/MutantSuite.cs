@@ -11,7 +11,8 @@ namespace RaftCluster.Chaos.Runs;
 /// <param name="Name">Its name in the node.</param>
 /// <param name="Faults">The faults that should expose it.</param>
 /// <param name="What">What it does.</param>
-internal sealed record MutantPlan(string Name, string Faults, string What);
+/// <param name="Indexes">Whether only the clients of indexes can expose it.</param>
+internal sealed record MutantPlan(string Name, string Faults, string What, bool Indexes = false);
 
 /// <summary>
 /// The command <c>mutants</c>. It runs nodes with deliberate bugs, to prove that the checks detect each of them.
@@ -31,6 +32,7 @@ internal static class MutantSuite
             "linearizable reads are answered from what is at hand"
         ),
         new("ignore-fence", "pause-leader", "fences are not looked at"),
+        new("ignore-unique", "none", "a unique index lets a second row take a value", Indexes: true),
         new("forget-idempotency-keys", "kill-leader,isolate-leader", "what came of a request is soon forgotten"),
         new(
             "count-snapshot-as-acknowledgement",
@@ -203,6 +205,7 @@ internal static class MutantSuite
                 Time = _round,
                 Seed = seed + round,
                 Faults = mutant.Faults,
+                Indexes = mutant.Indexes,
                 Folder = folder,
                 Program = program.Path,
                 Mutant = mutant.Name,

@@ -81,6 +81,10 @@ internal static partial class RunCommand
         {
             Description = "Keep three copies of the rows without a leader among the nodes, and move them all the time.",
         };
+        var indexes = new Option<bool>("--indexes")
+        {
+            Description = "Also write a table with indexes, contend for unique values, and build an index again.",
+        };
         var slow = new Option<bool>("--slow")
         {
             Description = "For a slow or busy machine: fewer requests and comparisons, and elections wait 2 s.",
@@ -121,6 +125,7 @@ internal static partial class RunCommand
             load,
             cycles,
             placed,
+            indexes,
             slow,
             network,
             links,
@@ -141,6 +146,7 @@ internal static partial class RunCommand
                     Load = parsed.GetValue(load),
                     Cycles = parsed.GetValue(cycles),
                     Placed = parsed.GetValue(placed),
+                    Indexes = parsed.GetValue(indexes),
                     Slow = parsed.GetValue(slow),
                     Network = parsed.GetValue(network) == Namespaces ? NetworkKind.Namespaces : NetworkKind.Proxies,
                     Links = parsed.GetRequiredValue(links),

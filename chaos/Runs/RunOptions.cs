@@ -31,6 +31,9 @@ internal sealed record RunOptions
     /// <summary>Whether the tables without a leader are placed, and their partitions move all the time.</summary>
     public bool Placed { get; init; }
 
+    /// <summary>Whether clients also use a table with indexes.</summary>
+    public bool Indexes { get; init; }
+
     /// <summary>Whether clients pause longer and elections wait longer, for a slow machine.</summary>
     public bool Slow { get; init; }
 
@@ -57,7 +60,7 @@ internal sealed record RunOptions
         string.Create(
             CultureInfo.InvariantCulture,
             $"dotnet run -c Release --project chaos -- run --nodes {Nodes} --time {Time.TotalSeconds:0}s --seed {Seed} "
-                + $"{(Placed ? "--placed " : "")}{(Slow ? "--slow " : "")}"
+                + $"{(Placed ? "--placed " : "")}{(Indexes ? "--indexes " : "")}{(Slow ? "--slow " : "")}"
                 + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}"
                 + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
                 + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"

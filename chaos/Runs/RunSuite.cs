@@ -75,6 +75,7 @@ internal static class RunSuite
             ],
             Skipped = skipped,
             Placed = options.Placed ? true : null,
+            Indexes = options.Indexes ? true : null,
         };
         var plan =
             scenario?.Where(planned => faults.Contains(planned.Fault)).ToList()
@@ -161,6 +162,11 @@ internal static class RunSuite
         if (history.Run!.Skipped.Count > 0)
         {
             console.WriteLine($"  skipped here, and so not tried: {string.Join(", ", history.Run.Skipped.Keys)}");
+        }
+
+        if (history.Run.Indexes == true && history.Operations.Count > 0 && !history.Of(Workload.Indexed).Any())
+        {
+            console.WriteLine("  skipped, because the nodes have no indexes: --indexes");
         }
 
         if (judged.Verdict != "ok")

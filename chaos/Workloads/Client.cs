@@ -19,6 +19,9 @@ internal sealed class ClientWorld(IReadOnlyList<NodeProcess> nodes, Journal jour
     /// <summary>Whether the tables without a leader keep three replicas among the nodes.</summary>
     public bool IsPlaced { get; init; }
 
+    /// <summary>Whether some of them use a table with indexes.</summary>
+    public bool UsesIndexes { get; init; }
+
     /// <summary>The multiplier for their pause between two operations.</summary>
     public int Rest { get; init; } = 1;
 

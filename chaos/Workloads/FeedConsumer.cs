@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Indexes;
 
 namespace RaftCluster.Chaos.Workloads;
 
@@ -101,7 +102,7 @@ internal sealed class FeedConsumer : IDisposable
         var value =
             change.TryGetProperty("after", out var after)
             && after.ValueKind == JsonValueKind.Object
-            && after.TryGetProperty("value", out var held)
+            && after.TryGetProperty(table == IndexedTable.Name ? IndexedTable.Email : "value", out var held)
             && held.ValueKind == JsonValueKind.String
                 ? held.GetString()
                 : null;

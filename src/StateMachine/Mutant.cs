@@ -16,6 +16,9 @@ public static class Mutant
     /// <summary>Fences are not checked.</summary>
     public const string IgnoreFence = "ignore-fence";
 
+    /// <summary>A unique index lets a second row take a value.</summary>
+    public const string IgnoreUnique = "ignore-unique";
+
     /// <summary>The outcome of a request is forgotten after two seconds, as if a snapshot had left it out.</summary>
     public const string ForgetKeys = "forget-idempotency-keys";
 
@@ -109,6 +112,7 @@ public static class Mutant
         AcknowledgeBeforeFlush,
         ReadWithoutBarrier,
         IgnoreFence,
+        IgnoreUnique,
         ForgetKeys,
         CountSnapshot,
         .. ReplicationMutants.OfAppends,

@@ -46,6 +46,9 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
             foreach (var index in value.IsEmpty ? [] : indexes)
             {
                 var entry = index.EntryOf(key.Span, json?.RootElement ?? default, out var isExclusive);
+#if CHAOS
+                isExclusive &= !Mutant.Is(Mutant.IgnoreUnique);
+#endif
                 if (!isExclusive)
                 {
                     continue;
