@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
