@@ -173,6 +173,14 @@ public sealed class CsvTests : IAsyncLifetime
         Assert.Equal(2 + 10, _node.Store.Applied.Revision - before);
     }
 
+    [Theory, InlineData(""), InlineData("--json")]
+    public async Task Repeated_keys_in_one_transaction_are_counted(string option)
+    {
+        var prompt = await RunAsync($"import {FileOf("key,a\n1,x\n2,x\n1,y\n1,z")} --table t --create {option}");
+
+        Assert.Contains("2 rows were written over a row with the same key", prompt.Error, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("", 2)]
     [InlineData("--batch", 1)]

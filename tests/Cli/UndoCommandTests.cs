@@ -1,4 +1,5 @@
 using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Cli;
 
@@ -17,5 +18,50 @@ public sealed class UndoCommandTests
         Assert.Equal(ExitCodes.Usage, await prompt.RunAsync(["undo", "--table", "t", .. options.Split(' ')]));
 
         Assert.Contains(error, prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Dropped_table_gets_its_indexes_back_and_a_dropped_index_is_named()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.IndexAsync("i", unique: true, "s");
+        await node.RowAsync("a", """{"s":"x"}""");
+        var before = node.Store.Applied.Revision;
+        await node.SendAsync("DELETE", "/v1/tables/t");
+
+        await UndoAsync(node, before, ExitCodes.Ok);
+
+        Assert.Equal("a", await node.KeysAsync("index=i"));
+        Assert.Equal(409, (await node.RowAsync("b", """{"s":"x"}""")).Status);
+        await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
+        var prompt = await UndoAsync(node, before, ExitCodes.Ok);
+        Assert.Contains("the index i does not come back", prompt.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Swap_of_unique_values_is_undone_and_a_value_that_a_new_row_has_is_named()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.IndexAsync("i", unique: true, "s");
+        await node.TransactAsync(Put("a", "x"), Put("b", "y"));
+        var before = node.Store.Applied.Revision;
+        await node.TransactAsync(Put("a", "y"), Put("b", "x"));
+
+        Assert.Contains("2 rows written", (await UndoAsync(node, before, ExitCodes.Ok)).Out, StringComparison.Ordinal);
+        Assert.Equal("a b", await node.KeysAsync("index=i"));
+
+        await node.TransactAsync(Put("a", "z"), Put("new", "x"));
+        var prompt = await UndoAsync(node, before, ExitCodes.Rejected);
+        Assert.Contains("such as a:", prompt.Error, StringComparison.Ordinal);
+
+        static string Put(string key, string value) => IndexedTable.PutOf(key, $$"""{"s":"{{value}}"}""");
+    }
+
+    private static async Task<Prompt> UndoAsync(TestNode node, long revision, int exitCode)
+    {
+        var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
+        var actual = await prompt.RunAsync($"undo --table t --to-revision {revision} --overwrite --yes".Split(' '));
+        Assert.True(actual == exitCode, $"{actual}: {prompt.Error}");
+        return prompt;
     }
 }

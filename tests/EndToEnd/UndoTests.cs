@@ -140,11 +140,8 @@ public sealed class UndoTests : ClusterTests, IDisposable
 
         Assert.Equal(1, result.GetProperty("written").GetInt32());
         Assert.Empty((await client.Tables.GetAsync("t", cancellation: Token))!.Sites ?? []);
-        Assert.Collection(
-            result.GetProperty("notes").EnumerateArray(),
-            note => Assert.Contains("table share t", note.GetString(), StringComparison.Ordinal),
-            note => Assert.Contains("indexes", note.GetString(), StringComparison.Ordinal)
-        );
+        var note = Assert.Single(result.GetProperty("notes").EnumerateArray());
+        Assert.Contains("table share t", note.GetString(), StringComparison.Ordinal);
 
         async Task PutAsync(string path, string json)
         {

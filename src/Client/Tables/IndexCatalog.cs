@@ -106,14 +106,15 @@ public class IndexCatalog
     }
 
     /// <summary>Lists the table's indexes.</summary>
-    /// <param name="options">The consistency of the read.</param>
+    /// <param name="options">The consistency of the read, or an earlier revision.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<IReadOnlyList<IndexInfo>> ListAsync(
         ReadOptions? options = null,
         CancellationToken cancellation = default
     )
     {
-        var call = _requests.Read("index.list", _path, options ?? ReadOptions.Default);
+        var query = options?.Revision is { } revision ? FormattableString.Invariant($"?rev={revision}") : "";
+        var call = _requests.Read("index.list", _path + query, options ?? ReadOptions.Default);
         return Body(await _dispatcher.SendAsync(call, cancellation), ClientJson.Default.IndexesBody).Indexes
             ?? throw Requests.Malformed("a list of indexes");
     }

@@ -43,21 +43,33 @@ internal static class UnreadBody
 
         // What any verb of the route takes counts, so that a delete does not ignore the filter of a list. A ttl is
         // given in other places, but callers expect it wherever something may expire.
-        var settings = route.Verbs.SelectMany(ParametersOf).Append("ttl").ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var settings = route.Verbs.SelectMany(ParametersOf).Append("ttl").Select(SettingOf).ToHashSet();
         _ = QueryParameters.Read(call.Target.Query, out var query);
         var applied = query.Remaining();
-        var ignored = Array.Find(members, member => settings.Contains(member.Name) && !applied.Contains(member));
+        var ignored = Array.Find(
+            members,
+            member => settings.Contains(SettingOf(member.Name)) && !applied.Contains(member)
+        );
         if (ignored.Name is not { } name)
         {
             return null;
         }
 
-        var advice = ParametersOf(verb).FirstOrDefault(known => known.Equals(name, StringComparison.OrdinalIgnoreCase))
-            is { } parameter
+        var advice = ParametersOf(verb).FirstOrDefault(known => SettingOf(known) == SettingOf(name)) is { } parameter
             ? $"give it in the URL, as ?{parameter}=…"
             : "it has no such setting";
         return Problem.Malformed(name, $"{name} is in the body, which this request does not read: {advice}");
     }
+
+    /// <summary>One word for all spellings of a setting, and for the names that clients have for it.</summary>
+    private static string SettingOf(string name) =>
+        string.Concat(name.Where(static letter => letter is not ('-' or '_'))).ToUpperInvariant() switch
+        {
+            "IFREVISION" or "IFVERSION" or "IFEXISTS" => "IFMATCH",
+            "IFABSENT" or "IFNOTEXISTS" => "IFNONEMATCH",
+            "FILTER" or "FILTERS" => "WHERE",
+            var word => word,
+        };
 
     private static IEnumerable<string> ParametersOf(RouteVerb verb) =>
         verb.Describe()

@@ -10,6 +10,9 @@ public sealed class MisplacedSettingTests
     [InlineData("PUT", "/v1/locks/l?ttl=10s", "ttl=1h", "ttl")]
     [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", "Ttl")]
     [InlineData("DELETE", "/v1/tables/t/rows?prefix=a", """{"where":["n:eq:1"]}""", "where")]
+    [InlineData("DELETE", "/v1/tables/t/rows?prefix=a", """{"filter":"n:eq:1"}""", "filter")]
+    [InlineData("DELETE", "/v1/tables/t/rows/a", """{"ifMatch":1}""", "ifMatch")]
+    [InlineData("DELETE", "/v1/kv/a", """{"if_revision":1}""", "if_revision")]
     [InlineData("GET", "/v1/kv", """{"consistency":"local"}""", "consistency")]
     public async Task Setting_in_a_body_that_is_not_read_is_rejected(
         string verb,

@@ -90,6 +90,12 @@ internal sealed partial class TestConsensus(
 
     public int StateVersion { get; set; }
 
+    /// <summary>The highest state version that <see cref="AllowAsync"/> allows.</summary>
+    public int MaxStateVersion { get; set; } = int.MaxValue;
+
+    public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
+        new(version > MaxStateVersion ? new Proposal.TooNew(version, MaxStateVersion) : null);
+
     /// <summary>
     /// Whether this follower has the leader propose plain writes, instead of sending it their requests.
     /// </summary>

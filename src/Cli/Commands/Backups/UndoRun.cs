@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using RaftCluster.Client;
@@ -13,9 +14,11 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 {
     private const int Concurrency = 256;
     private const int ShownKeys = 10;
+    private const int MaxCollisions = 1_000;
 
     private readonly List<string> _shownKeys = [];
     private readonly List<string> _notes = [];
+    private readonly ConcurrentQueue<ImportedRow> _collisions = new();
     private string? _firstRejection;
     private long _rejected;
     private long _missing;
@@ -69,10 +72,17 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         }
 
         _notes.AddRange(existing is null ? DescribeLosses(definition) : columns.Describe());
+        var indexes = await IndexesAsync(source, definition, then);
+        var returning = existing is null ? indexes.Where(index => index.State is IndexState.Ready).ToList() : [];
+        var kept = existing is null ? returning : await IndexesAsync(live, existing, options: null);
+        _notes.AddRange(
+            indexes
+                .ExceptBy(kept.Select(index => index.Name), index => index.Name)
+                .Select(index => $"the index {index.Name} does not come back: 'raftctl index create' makes it")
+        );
         if (existing is null && writes)
         {
-            var ifAbsent = new WriteOptions { When = Precondition.Absent };
-            _ = await live.Tables.ReplaceAsync(Table, Unshared(definition), ifAbsent, context.Cancellation);
+            await CreateAsync(definition, returning);
         }
 
         // A client may write a key after the comparison, and the put's condition keeps that row too. A table without a
@@ -83,8 +93,12 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         await Parallel.ForEachAsync(
             RowsToWrite(List(source, then), current, columns),
             new ParallelOptions { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation },
-            (row, stop) => writes ? WriteAsync(writer, row, readsFirst, stop) : ValueTask.CompletedTask
+            (row, stop) =>
+                writes
+                    ? WriteAsync(writer, row, readsFirst, mayWait: !plan.KeepsExisting, stop)
+                    : ValueTask.CompletedTask
         );
+        await WriteCollisionsAsync(writer);
         await PrintAsync(
             new(Table, revision, existing is null, _missing, _changed, _unchanged, _newer, _leased, _written, _notes)
         );
@@ -96,6 +110,37 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
                 $"{_rejected} rows do not fit the table as it is now, such as {_firstRejection}",
                 "The others were written. Change the table, and run this again."
             );
+    }
+
+    private async Task<IReadOnlyList<IndexInfo>> IndexesAsync(
+        RaftClusterClient cluster,
+        TableDefinition table,
+        ReadOptions? options
+    )
+    {
+        try
+        {
+            return table is { Columns: not null, Leaderless: null }
+                ? await cluster.Table(Table).Indexes.ListAsync(options, context.Cancellation)
+                : [];
+        }
+        catch (RaftClusterException older) when (older.Problem?.Status is 404)
+        {
+            // Nodes of earlier releases have no indexes.
+            return [];
+        }
+    }
+
+    /// <summary>The indexes come before the rows, so that no client can take a unique value a second time.</summary>
+    private async Task CreateAsync(TableDefinition definition, List<IndexInfo> indexes)
+    {
+        var ifAbsent = new WriteOptions { When = Precondition.Absent };
+        _ = await live.Tables.ReplaceAsync(Table, Unshared(definition), ifAbsent, context.Cancellation);
+        foreach (var index in indexes)
+        {
+            var same = new IndexDefinition(index.Columns) { Unique = index.Unique };
+            _ = await live.Table(Table).Indexes.EnsureAsync(index.Name, same, context.Cancellation);
+        }
     }
 
     /// <summary>The other sites have moved on, and would take the old sharing for another table of this name.</summary>
@@ -119,14 +164,37 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             yield return $"it was shared by {string.Join(", ", sites)}, and comes back unshared: "
                 + $"'raftctl table share {Table} --with SITE' shares it";
         }
+    }
 
-        if (definition is { Columns: not null, Leaderless: null })
+    /// <summary>Writes the rows whose unique values other rows had. Only a transaction can undo a swap.</summary>
+    private async Task WriteCollisionsAsync(RowImport writer)
+    {
+        try
         {
-            yield return "any indexes, also unique ones, do not come back: 'raftctl index create' makes them";
+            if (_collisions.IsEmpty || await writer.PutAllAsync([.. _collisions]) is not null)
+            {
+                _written += _collisions.Count;
+                return;
+            }
+        }
+        catch (RaftClusterException unfit) when (unfit is { Outcome: Outcome.NotApplied, Problem.Status: < 500 })
+        {
+            // One by one, the rows show which of them is the cause.
+        }
+
+        foreach (var row in _collisions)
+        {
+            await WriteAsync(writer, row, readsFirst: false, mayWait: false, context.Cancellation);
         }
     }
 
-    private async ValueTask WriteAsync(RowImport writer, ImportedRow row, bool readsFirst, CancellationToken stop)
+    private async ValueTask WriteAsync(
+        RowImport writer,
+        ImportedRow row,
+        bool readsFirst,
+        bool mayWait,
+        CancellationToken stop
+    )
     {
         if (readsFirst && (await live.Table(Table).GetAsync(row.Key, cancellation: stop)).Row is not null)
         {
@@ -139,6 +207,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             {
                 _ = Interlocked.Increment(ref _written);
             }
+        }
+        catch (UniqueViolationException) when (mayWait && _collisions.Count < MaxCollisions)
+        {
+            _collisions.Enqueue(row);
         }
         catch (RaftClusterException unfit) when (unfit.Code is "malformed" or "unique-violation")
         {

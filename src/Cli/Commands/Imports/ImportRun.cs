@@ -349,6 +349,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private async Task PrintSummaryAsync(IImportReader reader)
     {
+        if (plan.Batches && _replaced > 0)
+        {
+            // A key column that is not unique loses rows, and only this line shows it.
+            await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
+        }
+
         if (context.Json)
         {
             var line = new ImportLine(
@@ -370,12 +376,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 ? $"Read as {string.Join(" and ", reader.Formats.Select(DescriptionOf))}."
                 : "The file has no rows."
         );
-
-        if (plan.Batches && _replaced > 0)
-        {
-            // A key column that is not unique loses rows, and only this line shows it.
-            await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
-        }
 
         if (reader.HasMore)
         {

@@ -88,7 +88,11 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
         }
 
         var result = await transaction.CommitAsync(cancellation: context.Cancellation);
-        return result.Succeeded ? puts.Count(put => result.Of(put).Version > 1) : null;
+
+        // All puts of one key in a transaction have the same version.
+        return result.Succeeded
+            ? rows.Count - rows.Where((_, at) => result.Of(puts[at]).Version <= 1).DistinctBy(plan.KeyOf).Count()
+            : null;
     }
 
     private Task<PutResult> SendAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)

@@ -27,7 +27,9 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         using var rows = request.ReadRows();
-        var index = IndexLookup.Read(rows, define.Table).Find(each => each.Index.Name == define.Name);
+        var index = IndexLookup
+            .Read(rows, define.Table, rows.Position.Revision)
+            .Find(each => each.Index.Name == define.Name);
         return ((Outcome.Transacted)outcome).Results[0] switch
         {
             OperationResult.Deleted { Existed: true } => new Result.Deleted(outcome.Revision),
@@ -61,27 +63,24 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
 /// <summary>Reads one index of a table, or all of them if the name is null.</summary>
 internal sealed class IndexLookup(string table, string? name) : Lookup
 {
-    public static List<SizedIndex> Read(IRowReader rows, string table) =>
-        [
-            .. TableIndex
-                .Of(rows, table, rows.Position.Revision)
-                .Select(index => new SizedIndex(index, rows.SizeOf(index.Entries))),
-        ];
+    public static List<SizedIndex> Read(IRowReader rows, string table, long revision) =>
+        [.. TableIndex.Of(rows, table, revision).Select(index => new SizedIndex(index, rows.SizeOf(index.Entries)))];
 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Read) ?? RequestAccess.CheckTable(caller, table);
 
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
+        var newest = view.Position.Revision;
         if (request.Node.Definitions.Find(view, table, revision) is null)
         {
-            return new Result.Rejected(TableChecks.Absent(table) with { Revision = revision });
+            return new Result.Rejected(TableChecks.Absent(table) with { Revision = newest });
         }
 
-        var indexes = Read(view, table);
+        var indexes = Read(view, table, revision);
         if (name is null)
         {
-            return new IndexesListed(revision, indexes);
+            return new IndexesListed(newest, indexes);
         }
 
         return indexes.Find(each => each.Index.Name == name) is { } found

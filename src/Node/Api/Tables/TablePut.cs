@@ -110,6 +110,15 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
                 request.Options.Durability = Durability.Quorum;
             }
 
+            // The check may convert rows, which must not happen for a definition that the cluster then rejects.
+            if (
+                specified.Definition.StateVersionOfColumns is > 0 and var version
+                && await request.Node.Consensus.AllowAsync(version, deadline.Token) is { } tooNew
+            )
+            {
+                return new Decision(Proposal: tooNew, Rejection: null);
+            }
+
             (_check, _neededCheck) = (_neededCheck, null);
             try
             {
@@ -248,6 +257,10 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         {
             var column = merged.Columns[merged.IndexOf(name)];
             checks = [new ColumnCheck(Before: null, column, checks.FirstOrDefault()?.Error) { StartsEmpty = true }];
+        }
+        else if (mayHaveOldValues && before is { Leaderless: null, Sites.IsEmpty: true } && merged.Sites.IsEmpty)
+        {
+            checks.AddRange([.. DefinitionChange.Conversions(before, merged, checks)]);
         }
 
         return null;

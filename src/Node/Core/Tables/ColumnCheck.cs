@@ -25,7 +25,7 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
 
         if (After.Type.Convert(stored) is not { } converted)
         {
-            return After.Nullable && stored.Span[0] == 'n';
+            return Error is null || (After.Nullable && stored.Span[0] == 'n');
         }
 
         patch = stored.Span.SequenceEqual(converted) ? null : converted;

@@ -113,6 +113,17 @@ internal static class DefinitionChange
         return null;
     }
 
+    /// <summary>The further checks that convert what a dropped column has left for a new one with a format.</summary>
+    public static IEnumerable<ColumnCheck> Conversions(
+        TableDefinition before,
+        TableDefinition after,
+        List<ColumnCheck> checks
+    ) =>
+        from column in after.IsFree ? [] : after.Columns
+        where column.Type.Format is not null && before.IndexOf(column.Name) < 0
+        where !checks.Exists(check => check.After.Name == column.Name)
+        select new ColumnCheck(Before: null, column, Error: null);
+
     private static string? WhyRowsMayNotFit(Column? before, Column after) =>
         before switch
         {

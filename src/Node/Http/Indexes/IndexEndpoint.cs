@@ -16,10 +16,15 @@ internal static class IndexEndpoint
 
     private const int MaxBodyLength = 16 << 10;
 
-    public static ValueTask ListAsync(Call call) =>
-        (TablePath.Read(call, out var table) ?? RejectOptions(call)) is { } problem
+    public static ValueTask ListAsync(Call call)
+    {
+        var problem = TablePath.Read(call, out var table);
+        long? revision = null;
+        problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? RejectOptions(call);
+        return problem is not null
             ? call.RejectAsync(problem)
-            : ReadPath.RunAsync(call, new IndexLookup(table, name: null));
+            : ReadPath.RunAsync(call, new IndexLookup(table, name: null) { Revision = revision });
+    }
 
     public static ValueTask GetAsync(Call call) =>
         Read(call, call.KeyText, out var table, out var name) is { } problem

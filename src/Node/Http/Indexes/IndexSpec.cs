@@ -17,8 +17,15 @@ internal static class IndexSpec
     public static EndpointSpec List() =>
         new("listIndexes", "Lists the indexes of a table.")
         {
-            Parameters = [CommonSpec.TableName, .. RequestHeaders.OfReads],
-            Responses = [new(200, "The indexes.", Body.Json(ResponseJson.Default.IndexListBody))],
+            Parameters = [CommonSpec.TableName, CommonSpec.Revision, .. RequestHeaders.OfReads],
+            Responses =
+            [
+                new(
+                    200,
+                    "The indexes. Their sizes are always the current ones.",
+                    Body.Json(ResponseJson.Default.IndexListBody)
+                ),
+            ],
             Problems = [TableAbsent],
         };
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Replication.Sites;
 using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
@@ -139,6 +140,39 @@ public sealed class TimeColumnTests
         await node.SetAsync("b", null);
         await node.WriteAsync("PUT", $"{Table}/columns/at", Column);
         Assert.Equal(Stored, (await node.GetAsync($"{Table}/rows/a")).Text);
+    }
+
+    [Fact]
+    public async Task Dropped_column_that_returns_as_a_time_is_converted()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"at","type":"string"}]}""");
+        await node.SetAsync("a", Written);
+        await node.SetAsync("b", """{"at":"soon"}""");
+        await node.WriteAsync("DELETE", $"{Table}/columns/at");
+
+        await node.WriteAsync("PUT", Table, $$"""{"columns":[{"nullable":true,{{Column[1..]}}]}""");
+
+        Assert.Equal(Stored, (await node.GetAsync($"{Table}/rows/a")).Text);
+        Assert.Equal("""{"at":null}""", (await node.GetAsync($"{Table}/rows/b")).Text);
+    }
+
+    [Theory]
+    [InlineData("columns/at", Column)]
+    [InlineData("indexes/i", """{"columns":["at"]}""")]
+    public async Task Cluster_below_state_version_7_rejects_it_and_changes_no_row(string path, string body)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"at","type":"string"}]}""");
+        await node.SetAsync("a", Written);
+        var before = node.Store.Applied.Revision;
+        node.Consensus.Answer = transaction =>
+            EntryCodec.FormatOf(transaction.Span) > 6 ? new Proposal.TooNew(7, 6) : null;
+        node.Consensus.MaxStateVersion = 6;
+
+        var answer = await node.SendAsync("PUT", $"{Table}/{path}", body);
+
+        Assert.Equal((501, before), (answer.Status, node.Store.Applied.Revision));
     }
 
     [Theory]
