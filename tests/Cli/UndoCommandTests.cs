@@ -39,7 +39,7 @@ public sealed class UndoCommandTests
     }
 
     [Fact]
-    public async Task Swap_of_unique_values_is_undone_and_a_value_that_a_new_row_has_is_named()
+    public async Task Swap_of_unique_values_is_undone_and_a_real_collision_is_named()
     {
         await using var node = await IndexedTable.StartAsync();
         await node.IndexAsync("i", unique: true, "s");
