@@ -3,8 +3,10 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Client;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Client.Examples;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Replication.Sites;
 using RaftCluster.Tests.StateMachine;
@@ -85,6 +87,24 @@ public sealed class MovingClientTests : IAsyncLifetime
         await _atUs.Table("t").GetAsync("k", new() { Session = session, Consistency = consistency }, Cancellation);
 
         Assert.Equal((await _us.GetAsync("/v1/kv/a"))["Raft-Session"], session.Token);
+    }
+
+    [Theory]
+    [InlineData(Consistency.Session)]
+    [InlineData(Consistency.Linearizable)]
+    public async Task Session_that_a_restored_site_rejects_keeps_the_other_sites(Consistency consistency)
+    {
+        await _atEu.Table("t").PutAsync("k", _first, cancellation: Cancellation);
+        Assert.True(SessionToken.TryParse((await _us.GetAsync("/v1/kv/a"))["Raft-Session"], out var atUs));
+        var lost = (atUs with { Epoch = atUs.Epoch + 1, Timeline = 5 }).ToString() + _atEu.SessionToken;
+        var ada = new ClientSession(lost);
+
+        var read = _atUs.Table("t").GetAsync("k", new() { Session = ada, Consistency = consistency }, Cancellation);
+        await Eventually.HoldsAsync("the token is rejected", () => ada.Token != lost);
+        Assert.EndsWith(_atEu.SessionToken!, ada.Token, StringComparison.Ordinal);
+        await TestSites.LinkAsync(_eu, _us);
+
+        Assert.Equal("""{"v":1}""", (await read).Row?.Text);
     }
 
     [Theory]

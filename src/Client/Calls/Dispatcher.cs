@@ -137,8 +137,8 @@ internal sealed class Dispatcher(
 
             if (call.MayDropSession && attempt is Attempt.Responded reply && SessionTracker.IsRejected(reply.Problem))
             {
-                (call.Tracker ?? session).Forget(call.Session);
-                call = call with { Session = null, MayDropSession = false };
+                var rest = (call.Tracker ?? session).Restart(call.Session, reply.Headers.Session);
+                call = call with { Session = rest, MayDropSession = false };
                 continue;
             }
 

@@ -90,12 +90,16 @@ internal sealed class SessionTracker
     }
 
     /// <summary>Gives up a token that a node has rejected, unless another has replaced it meanwhile.</summary>
-    internal void Forget(string? rejected)
+    /// <returns>The node's token in its place, if that keeps what was seen at other sites; otherwise null.</returns>
+    internal string? Restart(string? rejected, string? offered)
     {
+        var rest = offered is { Length: > SiteTokenLength } && offered != rejected ? offered : null;
         if (_current is { } held && held.Token == rejected)
         {
-            Interlocked.CompareExchange(ref _current, null, held);
+            Interlocked.CompareExchange(ref _current, rest is null ? null : new TokenState(rest, Revision: null), held);
         }
+
+        return rest;
     }
 
     /// <summary>

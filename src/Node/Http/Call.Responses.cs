@@ -118,7 +118,7 @@ internal sealed partial class Call
         headers.CacheControl = "no-store";
         if (problem.RestartsSession)
         {
-            headers[HeaderNames.Session] = api.Sessions.At(api.Store.Applied.Revision).ToRestartString();
+            headers[HeaderNames.Session] = api.Sessions.Restart(Request.Headers[HeaderNames.Session].ToString());
         }
 
         if (problem.Context is { } context)

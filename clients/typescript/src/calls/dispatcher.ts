@@ -113,7 +113,7 @@ export class Dispatcher {
       const attempt = await this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
-      if (isSessionRejected && session.token === held) session.token = undefined
+      if (isSessionRejected && session.token === held) session.restart(reply?.headers.get('Raft-Session'))
       if (reply) this.#observe(call, node, reply, held)
       if (reply && isSuccess(reply)) {
         const obstacle = reply.stream ? undefined : await within(owner.findObstacle(), deadline - now(), call.signal)

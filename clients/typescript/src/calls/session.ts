@@ -67,6 +67,14 @@ export class Session {
   }
 
   /**
+   * Gives up a rejected token. The node's token takes its place if that keeps what was seen at other sites.
+   * @internal
+   */
+  restart(offered: string | null | undefined): void {
+    this.token = offered && offered.length > SITE_TOKEN_LENGTH && offered !== this.#token ? offered : undefined
+  }
+
+  /**
    * Responses arrive in any order, so their revisions decide.
    * @param isFresh Whether the response is at least as new as any token that the client had before.
    * @internal

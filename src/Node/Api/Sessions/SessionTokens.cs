@@ -121,6 +121,23 @@ internal sealed class SessionTokens(NodeServices node)
         return null;
     }
 
+    /// <summary>
+    /// The token with which a session goes on after its own was rejected. What it has seen at other sites is not lost.
+    /// </summary>
+    public string Restart(string rejected)
+    {
+        var restart = At(node.Store.Applied.Revision).ToRestartString();
+        Span<SessionToken> tokens =
+            stackalloc SessionToken[Math.Min(rejected.Length / Length, SitesDefinition.MaxSites)];
+        if (tokens.Length < 2 || !TryParse(rejected, tokens) || Self is not { } self || !KnowsSiteOf(tokens))
+        {
+            return restart;
+        }
+
+        var own = default(SessionToken);
+        return restart + Split(rejected, tokens, self, ComesFromOtherSite(tokens, self), ref own).Text;
+    }
+
     private static bool TryParse(ReadOnlySpan<char> text, Span<SessionToken> tokens)
     {
         if (tokens.Length == 1)
