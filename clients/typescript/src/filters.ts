@@ -16,7 +16,7 @@ export function filterText(filter: string | readonly [string, Comparison, unknow
 export function operand(value: unknown): unknown {
   const number = value instanceof Date ? value.getTime() : value
   if (value === undefined || (typeof number === 'number' && !Number.isFinite(number))) {
-    throw new RangeError(`JSON has no value for ${String(value as number | undefined)}.`)
+    throw new RangeError(`JSON has no value for ${String(value)}.`)
   }
   return value
 }

@@ -399,7 +399,7 @@ public sealed partial class EveryEndpointInputTests
         ("PUT", "/v1/kv/a?ttl=10s&lease=5", [], "v", "lease"),
         ("PUT", "/v1/kv/a?ttl=10s&ttl=10s", [], "v", "ttl"),
         ("POST", "/v1/tables/t/rows?ttl=10s&lease=5", [], """{"s":"x"}""", "lease"),
-        ("DELETE", "/v1/kv?all=true&start=b", [], null, "prefix"),
+        ("DELETE", "/v1/kv?all=true&start=b", [], null, "start"),
         ("GET", "/v1/tables/t/rows?start=b&end=a", [], null, "end"),
         ("GET", "/v1/kv?where=n:eq:1", [], null, "where"),
         ("DELETE", "/v1/kv?prefix=", [], null, "prefix"),

@@ -21,8 +21,8 @@ internal static class DeleteRange
         problem ??= (prefix, all) switch
         {
             (null or [], _) when !bounds.Start.IsEmpty || !bounds.End.IsEmpty => Problem.Malformed(
-                "prefix",
-                "prefix is empty: start and end only narrow one here. A transaction removes any range"
+                bounds.Start.IsEmpty ? "end" : "start",
+                "start and end only narrow a prefix here, and there is none. A transaction removes any range"
             ),
             (null or [], false) => Problem.Malformed("prefix", "prefix is empty: to remove every row, say all=true"),
             ({ Length: > 0 }, true) => Problem.Malformed(
