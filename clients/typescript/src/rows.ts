@@ -16,8 +16,7 @@ export interface Row<T> {
 }
 
 /** A merge patch (RFC 7396): `null` removes a member. */
-export type Patch<T>
-  = T extends readonly unknown[] | Date ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
+export type Patch<T> = T extends readonly unknown[] ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
 
 export interface RowWriteOptions extends WriteOptions {
   /** Writes only if the row is at this revision, or with 0 only if it is absent. Else `precondition-failed`. */
@@ -78,7 +77,7 @@ abstract class Rows<Item, Options extends Range> {
   }
 
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
-  async* list(options?: Options): AsyncGenerator<Item, void> {
+  async* list(options?: RangeOptions | Options): AsyncGenerator<Item, void> {
     const owner = new Owner(this.dispatcher.tokens)
     let after: string | undefined
     do {
@@ -105,7 +104,9 @@ abstract class Rows<Item, Options extends Range> {
     return item
   }
 
-  async count(options?: Omit<Options, 'order' | 'pageSize'>): Promise<number> {
+  async count(
+    options?: Omit<RangeOptions, 'order' | 'pageSize'> | Omit<Options, 'order' | 'pageSize'>,
+  ): Promise<number> {
     const range = (options ?? {}) as Range
     const call = read(this.#path, range, { ...queryOf(range), count: true })
     return (await this.dispatcher.json<Schemas['Count']>(call)).count

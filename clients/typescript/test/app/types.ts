@@ -15,6 +15,7 @@ const range: RangeOptions = { prefix: 'a', where: ['done:eq:true'] }
 await Promise.all([todos.count(range), todos.page(range), client.kv.count(range)])
 const orders = client.table<{ placed: Date, note?: string }>('orders', { dates: ['placed'] })
 const page = await orders.page({ index: 'placed', where: [['placed', 'ge', new Date()], ['note', 'eq', null]] })
+await orders.patch('a', { placed: new Date() })
 await client.transact({ then: [orders.row('a').patch({ placed: page.items[0].value.placed })] })
 await client.table('any', { dates: ['at'] }).put('a', { at: new Date(), other: 1 })
 
