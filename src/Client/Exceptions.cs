@@ -108,7 +108,7 @@ public sealed class FencedException : RaftClusterException
 public sealed class UniqueViolationException(Problem problem, Uri? endpoint) : RaftClusterException(problem, endpoint)
 {
     /// <summary>The index's name.</summary>
-    public string Index => Problem!.Index ?? "";
+    public string Index => Problem!.IndexName ?? "";
 }
 
 /// <summary>Another owner holds the lock, and the wait has timed out. Nothing was changed.</summary>

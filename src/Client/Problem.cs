@@ -62,7 +62,7 @@ public sealed record Problem
     public string? Limit { get; init; }
 
     /// <summary>With <c>unique-violation</c>: the index's name.</summary>
-    public string? Index { get; init; }
+    public string? IndexName { get; init; }
 
     /// <summary>For a held lock: its holder.</summary>
     public string? Holder { get; init; }

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Elections;
 
@@ -97,10 +98,13 @@ public sealed class OperatorTests
         Assert.NotEqual(id, done.Leader!.Id);
         Assert.True(leader.Status.IsDrained);
         var next = await cluster.LeaderAsync(Cancellation);
-        Assert.Contains(
-            "is drained",
-            Assert.IsType<LeadershipResult.Rejected>(await next.HandOverAsync(id, Cancellation)).Why,
-            StringComparison.Ordinal
+        // Until the new leader has heard from the drained node, it gives another reason.
+        await Eventually.HoldsAsync(
+            "a hand-over is rejected because the node is drained",
+            async () =>
+                Assert
+                    .IsType<LeadershipResult.Rejected>(await next.HandOverAsync(id, Cancellation))
+                    .Why.Contains("is drained", StringComparison.Ordinal)
         );
         Assert.Contains(
             "leads",

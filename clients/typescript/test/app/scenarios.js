@@ -79,7 +79,7 @@ async function indexes({ client, name }) {
   const numbered = { if: [one.exists(), one.where('placed', 'eq', day(3))], then: [one.patch({ number: 1 })] }
   equal((await client.transact(numbered)).succeeded, true)
   const taken = await client.transact({ then: [other.patch({ number: 1 })] }).catch(error => error)
-  equal([taken.code, taken.outcome, taken.problem.index], ['unique-violation', 'not-applied', 'number'])
+  equal([taken.code, taken.outcome, taken.problem.indexName], ['unique-violation', 'not-applied', 'number'])
   const { revision } = await orders.get('a/1')
   await client.transact({ if: [one.atRevision(revision)], then: [one.add('number', 1), other.delete()] })
   equal([(await orders.get('a/1')).value.number, await orders.get('b/1')], [2, undefined])

@@ -37,7 +37,7 @@ internal sealed record ProblemDetailsBody(
     long? OldestRevision,
     [Described("With out-of-step: the number of the device's last upload here; 0 for none.")] long? Number,
     [Described("With out-of-step: the first half of that upload's SHA-256.")] LastUploadHash? Hash,
-    [Described("With unique-violation, or a table-conflict that an index causes: its name.")] string? Index,
+    [Described("With unique-violation, or a table-conflict that an index causes: its name.")] string? IndexName,
     [Described("With disk-full: the disks that are low.")] IReadOnlyList<FullDisk>? Disks,
     [Described(
         "The trace that the request belongs to: its own, when it came with "

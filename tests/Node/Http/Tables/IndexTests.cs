@@ -78,7 +78,7 @@ public sealed class IndexTests
         var second = await node.RowAsync("c", """{"u":"\u0078","n":10e-1}""");
 
         Assert.Equal((409, "unique-violation"), (second.Status, second.Code));
-        Assert.Equal("u", second.Json.GetProperty("index").GetString());
+        Assert.Equal("u", second.Json.GetProperty("indexName").GetString());
         Assert.DoesNotContain("first", second.Text, StringComparison.Ordinal);
         Assert.Equal(
             409,
@@ -233,7 +233,7 @@ public sealed class IndexTests
 
         var rejected = await node.DefineAsync(changed);
 
-        Assert.Equal(("table-conflict", "x"), (rejected.Code, rejected.Json.GetProperty("index").GetString()));
+        Assert.Equal(("table-conflict", "x"), (rejected.Code, rejected.Json.GetProperty("indexName").GetString()));
         Assert.Equal(200, (await node.DefineAsync(""",{"name":"x","type":"number","nullable":true}""")).Status);
         Assert.Equal("ready", (await node.StateAsync("x")).State());
     }
