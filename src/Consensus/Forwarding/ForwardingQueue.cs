@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// </summary>
 /// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
-/// <param name="patience">How long a frame is in flight before its <see cref="AbandonedWrites"/> are overdue.</param>
-internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, TimeSpan patience, TimeProvider time)
+/// <param name="maxAge">How long a frame is in flight before its <see cref="AbandonedWrites"/> are overdue.</param>
+internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, TimeSpan maxAge, TimeProvider time)
 {
     /// <summary>
     /// The maximum bytes of transactions in a frame. A larger batch is not forwarded through this queue.
@@ -20,7 +20,7 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
 
     private readonly Lock _gate = new();
     private readonly Queue<PendingBatch> _waiting = new();
-    private readonly AbandonedWrites _abandoned = new(patience, time);
+    private readonly AbandonedWrites _abandoned = new(maxAge, time);
     private long _waitingBytes;
     private long _bytesInFlight;
     private Pacer? _pacer;

@@ -8,9 +8,9 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// each retry would queue behind them, time out too, and hold up all other writers. So no large write is sent while
 /// they are overdue, and a retry under the same idempotency key is sent as a <see cref="KeyProbe"/>.
 /// </summary>
-/// <param name="patience">How long bytes are under way before they are overdue.</param>
+/// <param name="maxAge">How long bytes are under way before they are overdue.</param>
 /// <remarks>The sender's lock guards it. A message is a leader's entry, or a batch that a follower forwards.</remarks>
-internal sealed class AbandonedWrites(TimeSpan patience, TimeProvider time)
+internal sealed class AbandonedWrites(TimeSpan maxAge, TimeProvider time)
 {
     private const int MaxKeys = 64;
 
@@ -25,7 +25,7 @@ internal sealed class AbandonedWrites(TimeSpan patience, TimeProvider time)
             var overdue = 0L;
             foreach (var (sentAt, bytes) in _messages.Values)
             {
-                overdue += time.GetElapsedTime(sentAt) > patience ? bytes : 0;
+                overdue += time.GetElapsedTime(sentAt) > maxAge ? bytes : 0;
             }
 
             return IsLarge(overdue);

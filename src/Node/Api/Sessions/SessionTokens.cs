@@ -122,7 +122,7 @@ internal sealed class SessionTokens(NodeServices node)
     }
 
     /// <summary>
-    /// The token with which a session goes on after its own was rejected. What it has seen at other sites is not lost.
+    /// The token with which a session goes on after its own was rejected. It keeps the tokens of the other sites.
     /// </summary>
     public string Restart(string rejected)
     {
