@@ -69,6 +69,20 @@ public sealed class CsvTests : IAsyncLifetime
         Assert.Equal("", await RowsAsync("t"));
     }
 
+    [Theory]
+    [InlineData("", ExitCodes.Usage, Oslo)]
+    [InlineData("--keep-existing", ExitCodes.Ok, Oslo)]
+    [InlineData("--replace", ExitCodes.Ok, """1={"name":"Bergen","people":null}""")]
+    public async Task Column_that_the_file_lacks_is_reset_only_on_request(string option, int exitCode, string rows)
+    {
+        await RunAsync($"table create t {Towns}");
+        await RunAsync($"import {FileOf("key,name,people\n1,Oslo,7.5")} --table t");
+
+        await RunAsync($"import {FileOf("key,name\n1,Bergen")} --table t {option}", exitCode);
+
+        Assert.Equal(rows, await RowsAsync("t"));
+    }
+
     [Fact]
     public async Task Row_in_another_encoding_is_refused_and_not_misread()
     {

@@ -42,7 +42,7 @@ internal sealed class FileImport(
 
         var table =
             existing ?? await ReadAheadAsync(text => CsvReader.ProposeAsync(text, options, context.Cancellation));
-        IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options);
+        IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options, MayLoseValuesAsync);
         var total = await CheckAsync(ReaderOf);
         if (existing is null)
         {
@@ -52,6 +52,23 @@ internal sealed class FileImport(
         }
 
         return await WriteAsync(ReaderOf, total);
+
+        async Task<bool> MayLoseValuesAsync() =>
+            existing is not null && !plan.KeepsExisting && !options.Replaces && await HasRowsAsync();
+    }
+
+    private async Task<bool> HasRowsAsync()
+    {
+        var keys = new RangeQuery
+        {
+            Prefix = plan.To ?? plan.Prefix,
+            KeysOnly = true,
+            Limit = 1,
+        };
+        return await client
+            .Table(plan.Table!)
+            .ListAsync(keys, cancellation: context.Cancellation)
+            .AnyAsync(context.Cancellation);
     }
 
     private async Task<int> WriteAsync(Func<Stream, IImportReader> readerOf, long? total)

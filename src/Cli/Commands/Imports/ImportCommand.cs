@@ -49,6 +49,10 @@ internal static class ImportCommand
             Description = "For CSV: whether numbers have a decimal point or comma, where that is not plain.",
             HelpName = "point|comma",
         };
+        var replace = new Option<bool>("--replace")
+        {
+            Description = "For CSV: resets the columns that the file lacks, in the rows that it overwrites.",
+        };
         var batch = new Option<bool>("--batch")
         {
             Description = "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written so.",
@@ -89,6 +93,7 @@ internal static class ImportCommand
             key,
             create,
             mark,
+            replace,
             batch,
             keep,
             leased,
@@ -103,14 +108,19 @@ internal static class ImportCommand
 
             if (
                 result.Given(format) is not (null or ImportFormat.Csv)
-                && ((Option[])[key, create, mark]).Any(option => result.GetResult(option) is { Implicit: false })
+                && ((Option[])[key, create, mark, replace]).Any(option =>
+                    result.GetResult(option) is { Implicit: false }
+                )
             )
             {
-                result.AddError("--key, --create and --decimal are for CSV, and --format names another format.");
+                result.AddError("--key, --create, --decimal and --replace are for CSV, and --format names another.");
             }
 
             // The listed options apply only to files, so they are errors with --from-etcd.
-            if (etcd.Validate(result, file, [table, format, keep, leased, key, create, mark, batch]) is { } error)
+            if (
+                etcd.Validate(result, file, [table, format, keep, leased, key, create, mark, replace, batch]) is
+                { } error
+            )
             {
                 result.AddError(error);
             }
@@ -154,10 +164,15 @@ internal static class ImportCommand
 
                     await using var source =
                         name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-                    var csv = new CsvOptions(parsed.GetValue(key), parsed.GetValue(create), parsed.GetValue(mark));
+                    var csv = new CsvOptions(
+                        parsed.GetValue(key),
+                        parsed.GetValue(create),
+                        parsed.GetValue(mark),
+                        parsed.GetValue(replace)
+                    );
                     var isCsv = parsed.GetValue(format) is { } stated
                         ? stated is ImportFormat.Csv
-                        : csv is not (null, false, null) || LooksLikeCsv(name, source);
+                        : csv is not (null, false, null, false) || LooksLikeCsv(name, source);
                     var import = new FileImport(
                         context,
                         client,

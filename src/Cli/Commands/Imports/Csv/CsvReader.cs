@@ -8,10 +8,12 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>The options of an import that only CSV has. A null key is the one that an export has.</summary>
-internal sealed record CsvOptions(string? Key, bool Creates, DecimalMark? Mark);
+internal sealed record CsvOptions(string? Key, bool Creates, DecimalMark? Mark, bool Replaces);
 
 /// <summary>Reads a CSV file as the rows of a table, with the types of its columns.</summary>
-internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions options) : IImportReader
+/// <remarks>If the file lacks columns, <c>mayLoseValues</c> says whether that is a reason to refuse it.</remarks>
+internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions options, Func<Task<bool>> mayLoseValues)
+    : IImportReader
 {
     /// <summary>The one heading beside the keys for a table without columns. Its cells are whole rows.</summary>
     internal const string WholeRow = "value";
@@ -66,6 +68,15 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
         string[] names = [.. columns.Select(static column => column.Name)];
         var file = await CsvFile.OpenAsync(text, options.Key ?? CsvCell.KeyHeading(names), cancellation);
         var places = PlacesOf(file, [.. columns], names);
+        if (places.Count < names.Length && await mayLoseValues())
+        {
+            var lacking = string.Join(", ", names.Except(places.Select(static place => place.Column.Name)));
+            throw new InvalidDataException(
+                $"the header on line {file.HeaderLine} lacks {RowText.Printable(lacking)}, so existing rows would lose "
+                    + "their values there: --keep-existing writes only new rows, and --replace resets those columns"
+            );
+        }
+
         var values = new CsvValues(file.Separator, options.Mark);
         var buffer = new ArrayBufferWriter<byte>();
         await using var json = new Utf8JsonWriter(
