@@ -38,6 +38,13 @@ public interface IRowReader : IDisposable
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false);
 
+    /// <summary>
+    /// The same without the rows that <paramref name="skips"/> names, which are not even copied. Such a read does not
+    /// count <see cref="SkippedTombstones"/>.
+    /// </summary>
+    IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending, RowPredicate skips) =>
+        Range(table, range, revision, descending).Where(row => !skips(row.Key.Span, row.Value.Span));
+
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);
 
@@ -137,6 +144,9 @@ public interface IRowReader : IDisposable
     /// <summary>The record that is stored under an idempotency key; null for none.</summary>
     byte[]? FindOutcomeRecord(string key) => null;
 }
+
+/// <summary>Tests a row where it is stored.</summary>
+public delegate bool RowPredicate(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 
 /// <summary>The keys of [<paramref name="Start"/>, <paramref name="End"/>), in the order of their bytes.</summary>
 /// <param name="Start">The first key; empty for the first of the table.</param>

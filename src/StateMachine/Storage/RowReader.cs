@@ -77,10 +77,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return _history.FindAt(rowKey, current, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
     }
 
-    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)
+    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false) =>
+        Range(table, range, revision, descending, skips: null);
+
+    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
     {
         Check(revision);
-        return Scan(table, range, revision, descending);
+        return Scan(table, range, revision, descending, skips);
     }
 
     public long Count(string table, KeyRange range, long revision)
@@ -159,7 +162,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private static bool IsEmpty(KeyRange range) =>
         !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 
-    private IEnumerable<Row> Scan(string table, KeyRange range, long revision, bool descending)
+    private IEnumerable<Row> Scan(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
     {
         if (IsEmpty(range))
         {
@@ -173,7 +176,19 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         {
             while (iterator.Next())
             {
-                yield return Metered(iterator.Record.ToRow(iterator.Key));
+                var key = iterator.Key;
+                var record = iterator.Record;
+                AddBytesRead(key.Length + record.Value.Length);
+                if (skips?.Invoke(key, record.Value) != true)
+                {
+                    yield return record.ToRow(key);
+
+                    // The caller may have moved to another thread.
+                    if (skips is not null)
+                    {
+                        ScannedKeys.Pause();
+                    }
+                }
             }
         }
         finally

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
@@ -74,9 +73,15 @@ internal sealed class IndexScan
     /// <summary>
     /// Chooses the index that a query names, or else one that gives the same rows in the same order as a scan.
     /// </summary>
-    /// <param name="query">The query, whose filters fit the table.</param>
+    /// <param name="filter">The query's filters, bound to the table; null for none.</param>
     /// <param name="scan">The scan; null if the table must be read without an index.</param>
-    public static Problem? Choose(IRowReader view, long revision, Table table, RangeQuery query, out IndexScan? scan)
+    public static Problem? Choose(
+        IRowReader view,
+        long revision,
+        RangeQuery query,
+        RowFilter? filter,
+        out IndexScan? scan
+    )
     {
         scan = null;
         if (query.Index is null && !query.Filters.Any(static where => where.Comparison == Comparison.Equal))
@@ -84,11 +89,11 @@ internal sealed class IndexScan
             return null;
         }
 
-        var indexes = TableIndex.Of(view, table.Name, revision);
+        var indexes = TableIndex.Of(view, query.Table, revision);
         TableIndex? index;
         if (query.Index is { } name)
         {
-            if (IndexChecks.FindReady(indexes, table.Name, name, out index) is { } problem)
+            if (IndexChecks.FindReady(indexes, query.Table, name, out index) is { } problem)
             {
                 // An earlier revision stays as it is.
                 return problem with
@@ -105,7 +110,7 @@ internal sealed class IndexScan
                 .MaxBy(static each => (each.IsUnique, each.Columns.Length));
         }
 
-        scan = index is null ? null : new IndexScan(index, query, OperandsOf(query.Filters, table.Definition));
+        scan = index is null ? null : new IndexScan(index, query, OperandsOf(query, filter));
         return null;
     }
 
@@ -134,15 +139,17 @@ internal sealed class IndexScan
     private static bool IsBound(RangeQuery query, IndexColumn column) =>
         query.Filters.Any(where => where.Comparison == Comparison.Equal && where.Column == column.Name);
 
-    private static List<Operand> OperandsOf(ImmutableArray<Where> filters, TableDefinition definition) =>
+    private static List<Operand> OperandsOf(RangeQuery query, RowFilter? filter) =>
         [
-            .. filters.Select(where =>
-            {
-                // In a column that can't be null, null means that text.
-                _ = where.Bind(definition, out var bound);
-                var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
-                return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
-            }),
+            .. query.Filters.Zip(
+                filter?.Filters ?? [],
+                static (where, bound) =>
+                {
+                    // In a column that can't be null, null means that text.
+                    var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
+                    return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
+                }
+            ),
         ];
 
     private IEnumerable<Row> EntriesAt(IRowReader view, KeyRange positions, long revision, bool descending)

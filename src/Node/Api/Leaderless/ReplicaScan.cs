@@ -89,7 +89,7 @@ internal sealed class ReplicaScan(
         _page = _page with { Rows = [] };
         foreach (var (key, row) in rows)
         {
-            if (filter is not null && !filter.Accepts(row.Value))
+            if (filter is not null && !filter.Accepts(row.Value.Span))
             {
                 continue;
             }

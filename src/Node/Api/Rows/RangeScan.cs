@@ -28,12 +28,20 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>How many rows are counted between checks of the clock.</summary>
     private const int RowsPerStep = 1000;
 
+    /// <summary>After so many bytes the store returns a row that does not match, so that the scan can pause.</summary>
+    private const int MaxSkippedBytes = 8 << 10;
+
     private RangeQuery _query = query;
     private RowForm _form = null!;
     private RowFilter? _filter;
     private IndexScan? _index;
     private TimelinePosition _position;
     private long _scanned;
+    private long _bytesRead;
+    private long _skippedBytes;
+
+    // What Skips has found for the row that the store has returned last; null if rows are filtered after they are read.
+    private bool? _isAccepted;
 
     /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
     public long? Scanned => _filter is null && _index is null ? null : _scanned;
@@ -190,7 +198,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var maxWritten = rows.Written + SliceBytes;
         var rowsLeft = slice.Left;
         var lastKey = slice.LastKey;
-        var bytesRead = 0L;
+        _bytesRead = 0;
         foreach (var row in Read(view, slice.Range, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -198,7 +206,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            bytesRead += row.Key.Length + row.Value.Length;
             if (Matches(row))
             {
                 if (rowsLeft == 0)
@@ -218,7 +225,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             }
 
             // This view has been used enough, so the next slice starts after this row.
-            if (rows.Written >= maxWritten || bytesRead >= SliceBytesRead)
+            if (rows.Written >= maxWritten || _bytesRead >= SliceBytesRead)
             {
                 return Unfinished(_query.Continue(PositionOf(row).ToArray()), rowsLeft, lastKey);
             }
@@ -262,7 +269,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
         }
 
-        return IndexScan.Choose(view, read.RevisionIn(view), table, _query, out _index);
+        return IndexScan.Choose(view, read.RevisionIn(view), _query, _filter, out _index);
     }
 
     /// <summary>The slice with which an unfinished response continues.</summary>
@@ -285,7 +292,25 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     }
 
     private IEnumerable<Row> Read(IRowReader view, KeyRange range, long revision, bool descending) =>
-        _index?.Read(view, range, revision, descending) ?? view.Range(_query.Table, range, revision, descending);
+        _index?.Read(view, range, revision, descending)
+        ?? (
+            _filter is null || _form.HidesPasswords
+                ? view.Range(_query.Table, range, revision, descending)
+                : view.Range(_query.Table, range, revision, descending, Skips)
+        );
+
+    private bool Skips(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        _isAccepted = _filter!.Accepts(value);
+        if (_isAccepted.Value || _skippedBytes + key.Length + value.Length > MaxSkippedBytes)
+        {
+            return false;
+        }
+
+        _scanned++;
+        _skippedBytes += key.Length + value.Length;
+        return true;
+    }
 
     private ReadOnlyMemory<byte> PositionOf(Row row) => _index?.Position ?? row.Key;
 
@@ -293,10 +318,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private bool Matches(Row row)
     {
         _scanned += row.Key.IsEmpty ? 0 : 1;
+        _bytesRead += _skippedBytes + row.Key.Length + row.Value.Length;
+        _skippedBytes = 0;
 
         // A filter needs no shaped row, but must not test what the caller may not read.
         return !row.Key.IsEmpty
-            && (_filter is null || _filter.Accepts(_form.HidesPasswords ? _form.ValueOf(row) : row.Value));
+            && (_isAccepted ?? _filter?.Accepts((_form.HidesPasswords ? _form.ValueOf(row) : row.Value).Span) ?? true);
     }
 
     /// <summary>The progress of the response.</summary>

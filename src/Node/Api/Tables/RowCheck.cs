@@ -24,8 +24,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     private readonly byte[] _name = Encoding.UTF8.GetBytes(table.Name);
     private long _definitionRevision = table.Revision;
     private long _checkedRevision;
-    private bool _needsPatches;
     private bool _isAdmitted;
+
+    // The first column in which a row needs a patch.
+    private ColumnCheck? _patched;
 
     /// <summary>The rejection after which the caller starts again.</summary>
     public static Problem Outdated { get; } =
@@ -56,7 +58,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         }
 
         // No write gives a row a column that the table lacks.
-        if (!_needsPatches && checks.All(static check => check.Error is null))
+        if (_patched is null && checks.All(static check => check.Error is null))
         {
             return null;
         }
@@ -64,11 +66,11 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         // A patch would undo concurrent writes at other sites.
         if (!table.Definition.Sites.IsEmpty)
         {
-            return Reject(HasOldValues());
+            return Reject(HasOldValues(_patched!));
         }
 
         // The second pass leaves few rows for the one that writes wait for.
-        _checkedRevision = _needsPatches ? 0 : _checkedRevision;
+        _checkedRevision = _patched is null ? _checkedRevision : 0;
         return await PassAsync(patches: true, deadline)
             ?? await PassAsync(patches: true, deadline)
             ?? await HoldWritesAsync(deadline)
@@ -86,12 +88,13 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
     private static Decision Reject(Problem problem) => new(Proposal: null, problem);
 
-    private Problem HasOldValues() =>
+    private static Problem HasOldValues(ColumnCheck check) =>
         new(
             ProblemCode.TableConflict,
-            $"rows still have values of {checks[0].After.Name} from before it was dropped, which only a table with one "
-                + "leader can erase: choose another name, or send the whole definition to show them again",
-            checks[0].After.Name
+            $"rows still have values of {check.After.Name} from before it was dropped, which only a table with one "
+                + $"leader can {(check.StartsEmpty ? "erase" : "convert")}: choose another name, or send the whole "
+                + "earlier definition to show them again",
+            check.After.Name
         );
 
     private async ValueTask<Problem?> ReadReplicasAsync(Deadline deadline)
@@ -111,12 +114,15 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                 return ReplicaRejections.Of(refusal);
             }
 
-            if (page!.Rows.Any(row => !RowFilter.Find(row.Row.Value, checks[0].After.Utf8Name).IsEmpty))
+            foreach (var check in checks)
             {
-                return HasOldValues();
+                if (page!.Rows.Any(row => !check.Fits(row.Row.Value, out var patch) || patch is not null))
+                {
+                    return HasOldValues(check);
+                }
             }
 
-            rest = page.Rest;
+            rest = page!.Rest;
         }
 
         return null;
@@ -153,7 +159,6 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                     return Reject(unfit);
                 }
 
-                _needsPatches |= patch is not null;
                 if (patch is null || !patches)
                 {
                     continue;
@@ -231,6 +236,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
             if (value is not null)
             {
+                _patched ??= check;
                 (members ??= []).Add((check.After, value));
             }
         }

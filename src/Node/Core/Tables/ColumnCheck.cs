@@ -15,7 +15,7 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     public bool Fits(ReadOnlyMemory<byte> row, out byte[]? patch)
     {
         patch = null;
-        var stored = RowFilter.Find(row, After.Utf8Name);
+        var stored = row[RowFilter.Find(row.Span, After.Utf8Name)];
         if (stored.IsEmpty || StartsEmpty || Before?.Shows(stored.Span) == false)
         {
             // The row shows the value of older rows, and a hidden one must not take its place.

@@ -35,7 +35,7 @@ internal sealed class RowFilter
 
     /// <summary>Whether a row passes. A missing member counts as null.</summary>
     /// <param name="row">The row's JSON object, as it is stored or as readers see it.</param>
-    public bool Accepts(ReadOnlyMemory<byte> row)
+    public bool Accepts(ReadOnlySpan<byte> row)
     {
         foreach (var filter in _filters)
         {
@@ -50,26 +50,24 @@ internal sealed class RowFilter
 
     /// <summary>The JSON of a row's member; the JSON text <c>null</c> when the row lacks it.</summary>
     public static ReadOnlyMemory<byte> Member(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name) =>
-        OrNull(Find(row, name));
+        row[Find(row.Span, name)] is { IsEmpty: false } json ? json : _null;
 
-    public static ReadOnlyMemory<byte> OrNull(ReadOnlyMemory<byte> json) => json.IsEmpty ? _null : json;
-
-    /// <summary>The JSON of a member; empty if the value lacks it, or is no object.</summary>
-    public static ReadOnlyMemory<byte> Find(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
+    /// <summary>Where the JSON of a member is; empty if the value lacks it, or is no object.</summary>
+    public static Range Find(ReadOnlySpan<byte> row, ReadOnlySpan<byte> name)
     {
         // The depth has the same margin as in the parser that accepted the row.
         var options = new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 };
-        if (SearchValue(row.Span, name) is > 0 and var at)
+        if (SearchValue(row, name) is > 0 and var at)
         {
-            var value = new Utf8JsonReader(row.Span[at..], options);
+            var value = new Utf8JsonReader(row[at..], options);
             value.Read();
             var first = (int)value.TokenStartIndex;
             value.Skip();
-            return row[at..][first..(int)value.BytesConsumed];
+            return (at + first)..(at + (int)value.BytesConsumed);
         }
 
         // The first read passes the opening brace.
-        var reader = new Utf8JsonReader(row.Span, options);
+        var reader = new Utf8JsonReader(row, options);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
@@ -79,7 +77,7 @@ internal sealed class RowFilter
             reader.Skip();
             if (isMatch)
             {
-                return row[start..(int)reader.BytesConsumed];
+                return start..(int)reader.BytesConsumed;
             }
         }
 
@@ -125,10 +123,10 @@ internal sealed record BoundFilter(
 {
     private readonly double? _number = NumberOf(Operand.Span);
 
-    // Only a row that contains this text, or has escapes, can pass.
+    // Only a row that contains this text, or has escapes, can pass. Quotes are too common to search for.
     private readonly ReadOnlyMemory<byte> _needle =
         Comparison == Comparison.Equal && IsPlainText(Operand.Span) && Column?.ValueInOlderRows is null
-            ? Operand
+            ? Operand[1..^1]
             : default;
 
     /// <summary>
@@ -138,18 +136,18 @@ internal sealed record BoundFilter(
     public byte[][] Path { get; init; } = [];
 
     /// <inheritdoc cref="RowFilter.Accepts"/>
-    public bool Accepts(ReadOnlyMemory<byte> row)
+    public bool Accepts(ReadOnlySpan<byte> row)
     {
-        if (!_needle.IsEmpty && row.Span.IndexOf(_needle.Span) < 0 && !row.Span.Contains((byte)'\\'))
+        if (!_needle.IsEmpty && row.IndexOf(_needle.Span) < 0 && !row.Contains((byte)'\\'))
         {
             return false;
         }
 
-        var value = RowFilter.OrNull(ValueIn(row));
-        var operand = !Text.IsEmpty && value.Span[0] == '"' ? Text : Operand;
-        return QuickOrder(value.Span, operand.Span) is { } order
+        var value = ValueIn(row) is { IsEmpty: false } found ? found : "null"u8;
+        var operand = !Text.IsEmpty && value[0] == '"' ? Text : Operand;
+        return QuickOrder(value, operand.Span) is { } order
             ? Comparisons.Holds(order, Comparison)
-            : JsonValues.Holds(value, Comparison, operand);
+            : JsonValues.Holds(value.ToArray(), Comparison, operand);
     }
 
     private static bool IsPlainText(ReadOnlySpan<byte> json) => json[0] == '"' && !json.Contains((byte)'\\');
@@ -157,12 +155,12 @@ internal sealed record BoundFilter(
     private static double? NumberOf(ReadOnlySpan<byte> json) =>
         Utf8Parser.TryParse(json, out double number, out _) ? number : null;
 
-    private ReadOnlyMemory<byte> ValueIn(ReadOnlyMemory<byte> row)
+    private ReadOnlySpan<byte> ValueIn(ReadOnlySpan<byte> row)
     {
-        var value = RowFilter.Find(row, Name);
+        var value = row[RowFilter.Find(row, Name)];
         if (Column is not null)
         {
-            value = !value.IsEmpty && Column.Shows(value.Span) ? value : Column.ValueInOlderRows;
+            value = !value.IsEmpty && Column.Shows(value) ? value : Column.ValueInOlderRows;
         }
         else if (value.IsEmpty && Path.Length > 0)
         {
@@ -175,7 +173,7 @@ internal sealed record BoundFilter(
 
         foreach (var step in Path)
         {
-            value = value.IsEmpty ? value : RowFilter.Find(value, step);
+            value = value.IsEmpty ? value : value[RowFilter.Find(value, step)];
         }
 
         return value;

@@ -1,3 +1,4 @@
+using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Shared;
@@ -76,6 +77,16 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         return null;
     }
 
+    /// <summary>Keeps plain text from the parser, whose exception costs more than a look-up in an index.</summary>
+    private static bool MayBeJson(ReadOnlySpan<byte> text)
+    {
+        text = text.Trim(" \t\r\n"u8);
+        return text is [(byte)'"' or (byte)'{' or (byte)'[', ..]
+            || text.SequenceEqual("true"u8)
+            || text.SequenceEqual("false"u8)
+            || (Utf8Parser.TryParse(text, out double _, out var length) && length == text.Length);
+    }
+
     private static byte[] Quote(string text) => JsonText.Write(writer => writer.WriteStringValue(text));
 
     /// <returns>What is wrong with the text; null if it fits the type.</returns>
@@ -88,7 +99,8 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         }
 
         // The value is JSON of the column's type, such as 5 or "Ann".
-        using var json = StrictJson.Check(operand) is null ? JsonDocument.Parse(operand, StrictJson.Options) : null;
+        var isJson = MayBeJson(operand) && StrictJson.Check(operand) is null;
+        using var json = isJson ? JsonDocument.Parse(operand, StrictJson.Options) : null;
         if (json is not null && type.Accepts(json.RootElement.ValueKind))
         {
             operand = type.TextOf(json.RootElement);

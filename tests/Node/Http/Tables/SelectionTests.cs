@@ -19,6 +19,25 @@ public sealed class SelectionTests
         """ "u\"v":1""",
     ];
 
+    [Theory, InlineData("asc", "0007 1507 3007 4507"), InlineData("desc", "4507 3007 1507 0007")]
+    public async Task Filter_reads_each_row_once_across_slices(string order, string expected)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, "{}");
+        var padding = new string('x', 1_000);
+        foreach (var numbers in Enumerable.Range(0, 5_000).Chunk(500))
+        {
+            var puts = numbers.Select(n =>
+                $$"""{"op":"put","table":"t","key":"{{n:d4}}","value":{"n":{{n % 1_500}},"p":"{{padding}}"} }"""
+            );
+            await node.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
+        }
+
+        var list = await node.GetAsync($"{Table}/rows?where=n:eq:7&order={order}");
+
+        Assert.Equal((expected, 5_000), (string.Join(' ', list.Keys()), list.Json.GetProperty("scanned").GetInt32()));
+    }
+
     [Theory]
     [InlineData("b/2", "", "b/2 b/3")]
     [InlineData("", "b/2", "b/1")]

@@ -169,7 +169,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         try
         {
             var shaped = _shape!.Apply(row.Value);
-            if (!_filter!.Accepts(shaped))
+            if (!_filter!.Accepts(shaped.Span))
             {
                 return null;
             }
