@@ -10,6 +10,8 @@ internal sealed class TableModel
 {
     private readonly SortedDictionary<string, Dictionary<string, string>> _rows = new(StringComparer.Ordinal);
     private readonly Dictionary<string, string> _earlier = [];
+    private readonly Dictionary<string, ModelColumn> _last = [];
+    private readonly HashSet<string> _nullInOlderRows = [];
     private List<ModelColumn> _columns = [];
 
     /// <summary>Defines the table.</summary>
@@ -20,7 +22,7 @@ internal sealed class TableModel
             .Select(column => (Before: _columns.Find(other => other.Name == column.Name), After: column))
             .Where(change =>
                 change.Before is not { } before
-                    ? !change.After.Nullable && change.After.Default is null
+                    ? !change.After.Nullable && change.After.Default is null && !UndoesDrop(change.After)
                     : (change.After.Type != before.Type && change.After.Type != "any")
                         || (before.Nullable && !change.After.Nullable)
             )
@@ -50,14 +52,25 @@ internal sealed class TableModel
             }
         }
 
-        foreach (
-            var column in columns.Where(column => !isNew && _columns.TrueForAll(other => other.Name != column.Name))
-        )
+        foreach (var column in columns)
         {
-            _earlier.Remove(column.Name);
-            if (column.Default is not null)
+            if (!isNew && _columns.TrueForAll(other => other.Name != column.Name) && !UndoesDrop(column))
             {
-                _earlier[column.Name] = column.Default;
+                _earlier.Remove(column.Name);
+                if (column.Default is not null)
+                {
+                    _earlier[column.Name] = column.Default;
+                }
+            }
+
+            _last[column.Name] = column;
+            if (!column.Nullable || _earlier.ContainsKey(column.Name))
+            {
+                _nullInOlderRows.Remove(column.Name);
+            }
+            else if (column.Default is null)
+            {
+                _nullInOlderRows.Add(column.Name);
             }
         }
 
@@ -160,6 +173,10 @@ internal sealed class TableModel
                     : value
             );
     }
+
+    private bool UndoesDrop(ModelColumn column) =>
+        _last.GetValueOrDefault(column.Name) == column
+        && (_earlier.ContainsKey(column.Name) || _nullInOlderRows.Contains(column.Name));
 
     private string Shown(Dictionary<string, string> row, ModelColumn column) =>
         Shows(row, column) ? row[column.Name] : _earlier.GetValueOrDefault(column.Name) ?? "null";

@@ -240,6 +240,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         }
 
         var before = existing.Definition;
+        var emptyColumn = EmptyColumn is { } name && before.IndexOf(name) < 0 ? name : null;
+        before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
         if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
         {
             return impossible;
@@ -253,12 +255,12 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
         // Only a table's first definition has dropped nothing, unless it is the copy of another site's.
         var mayHaveOldValues = existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0;
-        if (EmptyColumn is { } name && before.IndexOf(name) < 0 && mayHaveOldValues)
+        if (emptyColumn is not null && mayHaveOldValues)
         {
-            var column = merged.Columns[merged.IndexOf(name)];
+            var column = merged.Columns[merged.IndexOf(emptyColumn)];
             checks = [new ColumnCheck(Before: null, column, checks.FirstOrDefault()?.Error) { StartsEmpty = true }];
         }
-        else if (mayHaveOldValues && before is { Leaderless: null, Sites.IsEmpty: true } && merged.Sites.IsEmpty)
+        else if (mayHaveOldValues)
         {
             checks.AddRange([.. DefinitionChange.Conversions(before, merged, checks)]);
         }

@@ -99,7 +99,7 @@ internal static class DefinitionChange
             }
 
             // Older rows show a new column's default if that is a constant, and keep it when the default changes.
-            var earlier = old is null ? (specified.Default as ColumnDefault.Constant)?.Json : old.ValueInOlderRows;
+            var earlier = old is null ? ChangedDefaults.ValueInOlderRows(before, specified) : old.ValueInOlderRows;
             var column = specified with { ValueInOlderRows = earlier is null ? null : specified.Type.Convert(earlier) };
             if (WhyRowsMayNotFit(old, column) is { } doubt)
             {
@@ -110,6 +110,7 @@ internal static class DefinitionChange
         }
 
         after = requested with { Columns = columns.MoveToImmutable() };
+        after = after with { ChangedDefaults = ChangedDefaults.After(before, after) };
         return null;
     }
 

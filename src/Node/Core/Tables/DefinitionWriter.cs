@@ -54,13 +54,12 @@ internal static class DefinitionWriter
         // A free table has no columns: its rows are any JSON objects.
         if (!definition.IsFree)
         {
-            json.WriteStartArray("columns");
-            foreach (var column in definition.Columns)
-            {
-                Write(json, column, form);
-            }
+            Write(json, "columns", definition.Columns, form);
+        }
 
-            json.WriteEndArray();
+        if (form == Form.Stored && !definition.ChangedDefaults.IsEmpty)
+        {
+            Write(json, StoredDefinition.Changed, definition.ChangedDefaults, form);
         }
 
         json.WriteString("key", definition.Key == TableKey.Revision ? "revision" : "given");
@@ -77,6 +76,17 @@ internal static class DefinitionWriter
         SitesDefinition.Write(json, definition, stored: form == Form.Stored);
         LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.ForList);
         HomeDefinition.Write(json, definition, withDetails: form is Form.ForSites or Form.Stored);
+    }
+
+    private static void Write(Utf8JsonWriter json, string name, IEnumerable<Column> columns, Form form)
+    {
+        json.WriteStartArray(name);
+        foreach (var column in columns)
+        {
+            Write(json, column, form);
+        }
+
+        json.WriteEndArray();
     }
 
     private static void Write(Utf8JsonWriter json, Column column, Form form)

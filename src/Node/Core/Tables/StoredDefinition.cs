@@ -14,6 +14,9 @@ internal static class StoredDefinition
     /// <summary>The member for <see cref="Column.ValueInOlderRows"/>.</summary>
     public const string Earlier = "earlier";
 
+    /// <summary>The member for <see cref="TableDefinition.ChangedDefaults"/>, which no read of a row needs.</summary>
+    public const string Changed = "changedDefaults";
+
     /// <summary>Reads a stored definition.</summary>
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
     {
@@ -35,6 +38,9 @@ internal static class StoredDefinition
             Sharing = SitesDefinition.StoredSharing(root),
             SharingEnd = SitesDefinition.StoredEnd(root),
             Homes = HomeDefinition.Stored(root),
+            ChangedDefaults = root.TryGetProperty(Changed, out var changed)
+                ? [.. changed.EnumerateArray().Select(ReadColumn)]
+                : [],
         };
     }
 

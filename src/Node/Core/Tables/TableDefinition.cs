@@ -68,6 +68,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>How concurrent writes are resolved, in a table without a leader and in a shared one.</summary>
     public ConflictRule Conflicts { get; init; }
 
+    /// <inheritdoc cref="Tables.ChangedDefaults"/>
+    public ImmutableArray<Column> ChangedDefaults { get; init; } = [];
+
     /// <summary>The maximum number of columns.</summary>
     public const int MaxColumns = 1000;
 

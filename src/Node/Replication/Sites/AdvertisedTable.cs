@@ -26,15 +26,21 @@ internal sealed record AdvertisedTable(
 
     /// <summary>
     /// Returns a definition in the form that is sent to other sites, without <c>IsHeld</c>, which only says that this
-    /// site must catch up before it writes the rows whose home it is. Every page needs all definitions, so each text is
-    /// cached.
+    /// site must catch up before it writes the rows whose home it is. Only the site that changes columns needs
+    /// <c>ChangedDefaults</c>, and older ones would reject it. Every page needs all definitions, so texts are cached.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(
             definition,
             static source =>
                 Encoding.UTF8.GetString(
-                    DefinitionWriter.Stored(source with { Sharing = source.Sharing with { IsHeld = false } })
+                    DefinitionWriter.Stored(
+                        source with
+                        {
+                            Sharing = source.Sharing with { IsHeld = false },
+                            ChangedDefaults = [],
+                        }
+                    )
                 )
         );
 }

@@ -77,6 +77,48 @@ public sealed class ColumnChangeTests
     }
 
     [Theory]
+    [InlineData("", ""","default":1""", "1")]
+    [InlineData("", "", "null")]
+    [InlineData(""","leaderless":{}""", ""","default":1""", "1")]
+    [InlineData(""","sites":["eu","us"]""", ""","default":1""", "1")]
+    public async Task Undone_drop_shows_old_rows_as_before(string settings, string firstDefault, string shown)
+    {
+        const string X = $"{Table}/columns/x";
+        const string Later = """{"name":"x","type":"number","nullable":true,"default":2}""";
+        await using var node = await StartAsync(settings);
+        await node.WriteAsync("PUT", X, $$"""{"type":"number","nullable":true{{firstDefault}}}""");
+        await node.WriteAsync("PUT", X, Later);
+        await node.WriteAsync("DELETE", X, null);
+        await node.WriteAsync("PUT", Table, $"{{{Both}{settings}}}");
+
+        await node.WriteAsync("PUT", Table, $"{{{Both[..^2]},{Later}]{settings}}}");
+
+        Assert.Equal($$"""{"n":1,"s":"old","x":{{shown}}}""", await RowAsync(node));
+
+        // A single column is always a new one.
+        await node.WriteAsync("DELETE", X, null);
+        await node.WriteAsync("PUT", X, Later);
+        Assert.Equal("""{"n":1,"s":"old","x":2}""", await RowAsync(node));
+    }
+
+    [Theory]
+    [InlineData(""","leaderless":{}""")]
+    [InlineData(""","sites":["eu","us"]""")]
+    public async Task Text_that_can_not_be_converted_does_not_return_as_a_time(string settings)
+    {
+        var asTime =
+            $$"""{"columns":[{"name":"s","type":"string","format":"date-time","nullable":true}]{{settings}}}""";
+        await using var node = await StartAsync(settings);
+        await node.SetAsync("b", """{"n":1,"s":"2027-03-01T11:00:00+01:00"}""");
+        await node.WriteAsync("DELETE", S, null);
+
+        Assert.Contains("can convert", (await node.SendAsync("PUT", Table, asTime)).Text, StringComparison.Ordinal);
+
+        await node.SetAsync("b", null);
+        await node.WriteAsync("PUT", Table, asTime);
+    }
+
+    [Theory]
     [InlineData(1, 409, 201)]
     [InlineData(2, 200, 400)]
     public async Task Either_a_racing_null_or_the_required_column_is_rejected(int proposal, int ofChange, int ofWrite)
