@@ -164,6 +164,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Add.TtlMs"/>.</summary>
     public const byte OfExpiringCounters = 7;
 
+    /// <summary>The oldest format that has <see cref="Operation.Rewrite.TtlMs"/>.</summary>
+    public const byte OfTouchedRows = 7;
+
     /// <summary>The oldest format whose readers know a table's default <c>ttl</c>.</summary>
     public const byte OfDefaultTtl = 5;
 

@@ -111,12 +111,13 @@ public class TableClient
     }
 
     /// <summary>
-    /// Changes the expiry of a row in a table without a leader. It writes no value, so it can't resurrect one that was
+    /// Changes the expiry of a row in <c>kv</c> or an unshared table. It sends no value, so it can't resurrect one that was
     /// deleted or replaced.
     /// </summary>
     /// <param name="key">The row's key.</param>
     /// <param name="timeToLive">
-    /// The new time to live: <see cref="Timeout.InfiniteTimeSpan"/> for no expiry, or null for the table's default.
+    /// The new time to live: <see cref="Timeout.InfiniteTimeSpan"/> for no expiry, or null for the default of a
+    /// table without a leader.
     /// </param>
     /// <param name="options">The quorum.</param>
     /// <param name="cancellation">Cancels the call.</param>

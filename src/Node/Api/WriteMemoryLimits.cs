@@ -203,9 +203,12 @@ internal sealed class WriteMemoryLimits
             write switch
             {
                 Operation.Add add => rows.Get(add.Table, add.Key.Span, rows.Position.Revision) is not null,
-                Operation.Put { KeyIsRevision: false } put => mayRenew
-                    && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 },
+                Operation.Put { KeyIsRevision: false } put => Renews(put.Table, put.Key),
+                Operation.Rewrite touch => Renews(touch.Table, touch.Key),
                 _ => false,
             };
+
+        bool Renews(string table, ReadOnlyMemory<byte> key) =>
+            mayRenew && rows.Get(table, key.Span, rows.Position.Revision) is { Lease: > 0 };
     }
 }

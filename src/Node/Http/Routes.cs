@@ -31,6 +31,7 @@ internal static partial class Routes
         "/v1/kv/{key}",
         Get(ReadRow.RespondAsync, RowSpec.Get),
         Put(WriteRow.PutAsync, RowSpec.Put),
+        Patch(WriteRow.TouchAsync, RowSpec.Touch),
         Delete(WriteRow.DeleteAsync, RowSpec.Delete)
     )
     {

@@ -38,11 +38,16 @@ public static class Growth
                     || !SystemTables.IsSystem(operation.Table)
                 );
 
-    /// <summary>The puts and additions of a transaction that have a time to live, and so may make a lease.</summary>
+    /// <summary>The writes of a transaction that have a time to live, and so may make a lease.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     public static IEnumerable<Operation> WritesWithTtl(ReadOnlySpan<byte> transaction) =>
         OperationsOf(EntryReader.ReadStandalone(transaction))
-            .Where(static write => write is Operation.Put { Lease.TtlMs: > 0 } or Operation.Add { TtlMs: > 0 });
+            .Where(static write =>
+                write
+                    is Operation.Put { Lease.TtlMs: > 0 }
+                        or Operation.Add { TtlMs: > 0 }
+                        or Operation.Rewrite { TtlMs: > 0 }
+            );
 
     /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>

@@ -14,13 +14,17 @@ public abstract partial record Operation
         // The flags of the encoded form, in the order in which Write passes them.
         private const int HasValueFlag = 1;
         private const int HasLeaseFlag = 2;
-        private const int FlagCount = 2;
+        private const int HasTtlFlag = 4;
+        private const int FlagCount = 3;
+
+        /// <summary>The time of a new lease for the row, with a <see cref="Lease"/> of 0; otherwise 0.</summary>
+        public long TtlMs { get; init; }
 
         internal override OperationKind Kind => OperationKind.Rewrite;
 
         internal override string Label => "rewrite";
 
-        internal override byte Format => EntryFormats.OfChoices;
+        internal override byte Format => TtlMs > 0 ? EntryFormats.OfTouchedRows : EntryFormats.OfChoices;
 
         internal override bool Grows => true;
 
@@ -37,12 +41,15 @@ public abstract partial record Operation
                     ? (ReadOnlyMemory<byte>?)null
                     : reader.LongBytes("value"),
                 (flags & HasLeaseFlag) == 0 ? null : reader.I64("lease id")
-            );
+            )
+            {
+                TtlMs = (flags & HasTtlFlag) == 0 ? 0 : reader.I64("lease time"),
+            };
         }
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(Value is not null, Lease is not null);
+            writer.WriteFlags(Value is not null, Lease is not null, TtlMs > 0);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             if (Value is { } value)
@@ -55,6 +62,12 @@ public abstract partial record Operation
                 Invariant.Holds(lease >= 0, "a lease is none or one");
                 writer.I64(lease);
             }
+
+            if (TtlMs > 0)
+            {
+                Invariant.Holds(Lease == 0, "a lease is there or new");
+                writer.I64(TtlMs);
+            }
         }
 
         internal override OperationResult? Evaluate(in OperationContext context) =>
@@ -64,7 +77,7 @@ public abstract partial record Operation
                     Key,
                     Value ?? row.Value,
                     row.ContentType,
-                    new LeaseChoice(Lease ?? row.Lease, TtlMs: 0)
+                    new LeaseChoice(Lease ?? row.Lease, TtlMs)
                 ).Evaluate(context)
                 : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
 
@@ -75,6 +88,10 @@ public abstract partial record Operation
             WriteRow(json, Key);
             json.WriteBoolean("keepsValue", Value is null);
             json.WriteBoolean("keepsLease", Lease is null);
+            if (TtlMs > 0)
+            {
+                json.WriteNumber("ttlMs", TtlMs);
+            }
         }
     }
 }

@@ -80,6 +80,7 @@ public sealed partial class AccessTests : IDisposable
             "write",
             [
                 "PUT /v1/kv/{key}",
+                "PATCH /v1/kv/{key}",
                 "DELETE /v1/kv/{key}",
                 "DELETE /v1/kv",
                 "PUT /v1/tables/{table}/rows/{key}",
@@ -218,6 +219,7 @@ public sealed partial class AccessTests : IDisposable
             { "GET", "/v1/kv/app%2Fa", null, true },
             { "PUT", "/v1/kv/app/a", "x", true },
             { "PUT", "/v1/kv/other", "x", false },
+            { "PATCH", "/v1/kv/other?ttl=1h", null, false },
             { "DELETE", "/v1/kv/other", null, false },
             { "GET", "/v1/kv?prefix=app/", null, true },
             { "GET", "/v1/kv?prefix=app/b", null, true },

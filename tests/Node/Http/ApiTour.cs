@@ -30,6 +30,7 @@ internal static class ApiTour
         200 GET /v1/leases
         200 GET /v1/leases?limit=1
         200 GET /v1/kv
+        200 PATCH /v1/kv/%ff?ttl=1h
         200 DELETE /v1/kv/%ff
         201 PUT /v1/tables/t {"columns":[{"name":"n","type":"number","nullable":true,"default":0}],"maxRows":2}
         201 PUT /v1/tables/t/rows/r?ttl=1h {"n":1}

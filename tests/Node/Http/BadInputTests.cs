@@ -125,8 +125,7 @@ public sealed class BadInputTests
     }
 
     [Theory]
-    [InlineData("POST", "/v1/kv/a", "GET, HEAD, PUT, DELETE")]
-    [InlineData("PATCH", "/v1/kv/a", "GET, HEAD, PUT, DELETE")]
+    [InlineData("POST", "/v1/kv/a", "GET, HEAD, PUT, PATCH, DELETE")]
     [InlineData("PUT", "/v1/kv", "GET, HEAD, DELETE")]
     [InlineData("DELETE", "/v1/cluster", "GET, HEAD")]
     [InlineData("POST", "/livez", "GET, HEAD")]

@@ -19,6 +19,7 @@ public sealed partial class EveryEndpointInputTests
         operation switch
         {
             "PUT /v1/kv/{key}" => "v",
+            "PATCH /v1/kv/{key}" => "",
             "PUT /v1/tables/{table}" => """{"columns":[]}""",
             "PUT /v1/tables/{table}/indexes/{index}" => """{"columns":["s"]}""",
             "POST /v1/tables/{table}/indexes/{index}/verify" => "",

@@ -6,8 +6,7 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl row add</c>, <c>add-element</c>, <c>remove-element</c> and <c>touch</c>: changes of one row in a table
-/// without a leader.
+/// <c>raftctl row add</c>, <c>add-element</c>, <c>remove-element</c> and <c>touch</c>: changes of one row.
 /// </summary>
 internal static class RowChangeCommands
 {
@@ -61,7 +60,7 @@ internal static class RowChangeCommands
         Complete(
             terminal,
             globals,
-            new("touch", "Resets the expiry of a row without a leader, without changing its value."),
+            new("touch", "Resets the expiry of a row, also of kv, without changing its value."),
             [],
             change: null
         );

@@ -10,21 +10,8 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, rowKey);
 
-    /// <summary>
-    /// A short patch of a long row is slow to apply, so its work is measured, and it is throttled like a large write.
-    /// </summary>
-    public override async ValueTask<Decision> DecideAsync(
-        RequestContext request,
-        IdempotencyOptions? key,
-        Deadline deadline
-    )
-    {
-        // The check is called only to record the work in the request, so its verdict is not used. An empty patch is
-        // enough for that, because the work depends on the length of the stored row.
-        var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, Value: default, MustExist: true));
-        _ = await WriteWorkLimits.CheckAsync(request, [patch], deadline);
-        return await base.DecideAsync(request, key, deadline);
-    }
+    /// <summary>An empty patch is enough, because the work depends on the length of the stored row.</summary>
+    protected override Operation RowRewrite => new Operation.Patch(TableName, rowKey, Value: default, MustExist: true);
 
     /// <summary>Validates the patch against the table's definition, and builds the transaction.</summary>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)

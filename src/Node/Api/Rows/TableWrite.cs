@@ -9,6 +9,33 @@ internal abstract class TableWrite(string table) : Write
     /// <summary>The table's name.</summary>
     protected string TableName => table;
 
+    /// <summary>
+    /// The operation, if it writes the stored row again. A short request for a long row is then slow to apply, so its
+    /// work is measured, and it is throttled like a large write.
+    /// </summary>
+    protected virtual Operation? RowRewrite => null;
+
+    public override ValueTask<Decision> DecideAsync(
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    ) =>
+        RowRewrite is { } rewrite
+            ? MeasureAndDecideAsync(rewrite, request, key, deadline)
+            : base.DecideAsync(request, key, deadline);
+
+    private async ValueTask<Decision> MeasureAndDecideAsync(
+        Operation rewrite,
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
+    {
+        // The check is called only to record the work in the request, so its verdict is not used.
+        _ = await WriteWorkLimits.CheckAsync(request, [Transaction.Of(rewrite)], deadline);
+        return await base.DecideAsync(request, key, deadline);
+    }
+
     public sealed override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();

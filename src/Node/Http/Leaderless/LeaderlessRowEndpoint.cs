@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
@@ -115,7 +114,7 @@ internal static class LeaderlessRowEndpoint
             ?? ReplicaParameters.ReadTtl(call, out ttl)
             ?? call.Query.RejectUnknown("ttl");
         JsonRequest? request = null;
-        if (problem is null && HasBody(call))
+        if (problem is null && RequestBody.IsIn(call))
         {
             (problem, request) = await JsonRequest.ReadAsync(
                 call,
@@ -237,10 +236,6 @@ internal static class LeaderlessRowEndpoint
 
     private static bool IsEmptyObject(JsonElement json) =>
         json.ValueKind == JsonValueKind.Object && json.GetPropertyCount() == 0;
-
-    private static bool HasBody(Call call) =>
-        call.Request.ContentLength != 0
-        && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
     // The member "sums": the new totals of the sums that a patch added to. Its other steps have empty entries.
     private static string SumsJson(RowOutcome.Written written)

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Connections;
@@ -11,6 +12,10 @@ internal static class RequestBody
 {
     /// <summary>The maximum length of a body that holds more than one value, in bytes.</summary>
     public const int MaxLength = 4 << 20;
+
+    public static bool IsIn(Call call) =>
+        call.Request.ContentLength != 0
+        && call.Http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
     /// <summary>Receives a complete body of at most the length of a value.</summary>
     public static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call) =>

@@ -33,6 +33,12 @@ internal static class RowSpec
             + "/v1/leases/{id} renews it, the row is removed after that time. The lease also ends with its last row."
     );
 
+    private static readonly Parameter _newTtl = InQuery(
+        "ttl",
+        Text,
+        "How long the row lives from now on, up to 365d, or never."
+    );
+
     private static readonly Parameter _onLease = InQuery(
             "lease",
             Long,
@@ -119,6 +125,34 @@ internal static class RowSpec
                 CommonSpec.Accepted,
             ],
             Problems = [NotSupported, DiskFull, QuotaExceeded],
+        };
+
+    public static EndpointSpec Touch() =>
+        new("touchRow", "Moves a row's expiry, and keeps its value.")
+        {
+            Parameters =
+            [
+                _key,
+                .. RequestHeaders.Conditions,
+                .. RequestHeaders.OfWrites,
+                _newTtl with
+                {
+                    IsRequired = true,
+                },
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    "The row has left its former lease.",
+                    Body.Json(CommonSpec.Written),
+                    ETag,
+                    WriteCount,
+                    Replayed
+                ),
+                CommonSpec.Accepted,
+            ],
+            Problems = [Absent, NotSupported, DiskFull],
         };
 
     public static EndpointSpec Delete() =>
@@ -255,7 +289,8 @@ internal static class RowSpec
                 "The media type must be specified. "
                 + "A merged row without a leader also takes a list of steps, which happen "
                 + "together. "
-                + "Without a body it moves the expiry of a row without a leader, and writes no value.",
+                + "Without a body it moves the expiry, except in a shared table. Only a row without a leader takes "
+                + "both a body and ttl.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -263,11 +298,7 @@ internal static class RowSpec
                 .. RequestHeaders.Conditions,
                 .. RequestHeaders.OfWrites,
                 RequestHeaders.Site,
-                InQuery(
-                    "ttl",
-                    Text,
-                    "For a table without a leader: how long the row lives from now on, up to 365d, or never."
-                ),
+                _newTtl,
                 RequestHeaders.W,
                 RequestHeaders.Sloppy,
                 CommonSpec.N,

@@ -60,12 +60,37 @@ internal static class WriteRow
         return PostValueAsync(call, table, lease);
     }
 
-    /// <summary>Merges the body into a row.</summary>
-    public static async ValueTask PatchAsync(Call call)
+    /// <summary>Merges the body into a row, or moves its expiry.</summary>
+    public static ValueTask PatchAsync(Call call) => call.Query.Has("ttl") ? TouchAsync(call) : MergeAsync(call);
+
+    /// <summary>Moves a row's expiry, and keeps its value.</summary>
+    public static ValueTask TouchAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
-        problem ??= Routes.ReadKey(call, out key) ?? RejectTtl(call) ?? call.Query.RejectUnknown();
+        var ttlMs = 0L;
+        var ttl = call.Query.Take("ttl");
+        problem ??= Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown("ttl");
+        problem ??= ttl switch
+        {
+            null => Problem.Malformed("ttl", "ttl is missing: this PATCH moves the expiry, as with ?ttl=30m"),
+            _ when RequestBody.IsIn(call) => Problem.Malformed(
+                "ttl",
+                "a PATCH has both a ttl and a body only in a table without a leader: omit one, or PUT the row"
+            ),
+            "never" => null,
+            _ => LeaseChecks.ReadRowTtl(ttl, out ttlMs),
+        };
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new RowTouch(table, key, ttlMs), body: default);
+    }
+
+    private static async ValueTask MergeAsync(Call call)
+    {
+        var problem = TablePath.ReadForWriting(call, out var table);
+        byte[] key = [];
+        problem ??= Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -211,16 +236,6 @@ internal static class WriteRow
         call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } error
             ? new((Problem.Malformed("Content-Type", $"Content-Type {error}"), default))
             : RequestBody.ReadAsync(call, RowLimits.MaxValue(call, isImport));
-
-    private static Problem? RejectTtl(Call call) =>
-        !call.Query.Has("ttl")
-            ? null
-            : Problem.Malformed(
-                "ttl",
-                "a PATCH moves the expiry only in a table without a leader: here, "
-                    + "keep the row's lease alive, or PUT the row "
-                    + "with a ttl"
-            );
 
     /// <summary>Reads the lease, and then rejects any query parameter that is left over. So call it last.</summary>
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>

@@ -216,8 +216,8 @@ public sealed class RowChangeTests
 
     [Theory]
     [InlineData("", """[{"op":"add","column":"stock"}]""")]
-    [InlineData("?ttl=1h", "")]
-    public async Task Steps_and_moves_of_expiry_say_that_they_need_no_leader(string query, string body)
+    [InlineData("?ttl=1h", """{"stock":1}""")]
+    public async Task Steps_and_a_body_with_a_ttl_say_that_they_need_no_leader(string query, string body)
     {
         await using var node = await StartAsync("{}");
         var refused = await node.SendAsync("PATCH", Row + query, body, Json);
