@@ -38,10 +38,7 @@ public interface IRowReader : IDisposable
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false);
 
-    /// <summary>
-    /// The same without the rows that <paramref name="skips"/> names, which are not even copied. Such a read does not
-    /// count <see cref="SkippedTombstones"/>.
-    /// </summary>
+    /// <summary>The same without the rows that <paramref name="skips"/> names, which are not even copied.</summary>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending, RowPredicate skips) =>
         Range(table, range, revision, descending).Where(row => !skips(row.Key.Span, row.Value.Span));
 

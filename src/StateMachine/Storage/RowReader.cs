@@ -182,12 +182,6 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
                 if (skips?.Invoke(key, record.Value) != true)
                 {
                     yield return record.ToRow(key);
-
-                    // The caller may have moved to another thread.
-                    if (skips is not null)
-                    {
-                        ScannedKeys.Pause();
-                    }
                 }
             }
         }

@@ -9,8 +9,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 public static class ScannedKeys
 {
-    // Enum values from RocksDB's c.h: two perf levels, and the ids of two counters.
-    private const int Disabled = 1;
+    // Enum values from RocksDB's c.h: the perf level that counts without timing, and the ids of two counters.
     private const int CountsOnly = 2;
     private const int KeysSkipped = 10;
     private const int DeletesSkipped = 11;
@@ -20,9 +19,6 @@ public static class ScannedKeys
 
     /// <summary>The deletion markers, plus all rows and their overwritten versions.</summary>
     public static long All => Read(KeysSkipped) + Tombstones;
-
-    /// <summary>Stops this thread's counters until the next reading, because they slow every step of a scan.</summary>
-    internal static void Pause() => RocksApi.rocksdb_set_perf_level(Disabled);
 
     private static long Read(int metric)
     {
