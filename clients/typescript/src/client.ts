@@ -9,6 +9,9 @@ import type { Schemas } from './schemas.js'
 
 export type { ClientOptions }
 
+/** `NoInfer`, which TypeScript lacks before version 5.4. */
+type NotInferred<T> = [T][T extends unknown ? 0 : never]
+
 export interface RequestOptions extends ReadOptions, WriteOptions {
   /** It is sent as JSON. */
   body?: unknown
@@ -60,7 +63,7 @@ export class RaftCluster {
   }
 
   /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */
-  table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<NoInfer<T>>): Table<T> {
+  table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<NotInferred<T>>): Table<T> {
     return new Table<T>(this.dispatcher, name, options)
   }
 

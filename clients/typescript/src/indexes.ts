@@ -43,7 +43,7 @@ export class Indexes<T> {
   }
 
   async list(options: ReadOptions = {}): Promise<Index[]> {
-    return (await this.#dispatcher.json<{ indexes: Index[] }>(read(this.#path, options))).indexes
+    return (await this.#dispatcher.json<{ items: Index[] }>(read(this.#path, options))).items
   }
 
   /** Returns whether there was such an index. */

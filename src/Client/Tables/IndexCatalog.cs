@@ -115,7 +115,7 @@ public class IndexCatalog
     {
         var query = options?.Revision is { } revision ? FormattableString.Invariant($"?rev={revision}") : "";
         var call = _requests.Read("index.list", _path + query, options ?? ReadOptions.Default);
-        return Body(await _dispatcher.SendAsync(call, cancellation), ClientJson.Default.IndexesBody).Indexes
+        return Body(await _dispatcher.SendAsync(call, cancellation), ClientJson.Default.IndexesBody).Items
             ?? throw Requests.Malformed("a list of indexes");
     }
 

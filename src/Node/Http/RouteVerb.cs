@@ -17,6 +17,9 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
 
     public bool TakesBody => (bool)(_takesBody ??= Describe().Body is not null);
 
+    /// <summary>The settings that a request uses without naming them. <see cref="UnreadBody"/> accepts these.</summary>
+    public Func<Call, (string Name, string Value)[]>? StoredSettings { get; init; }
+
     /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
     public bool StaysOpen { get; init; }
 

@@ -166,7 +166,7 @@ internal static partial class Routes
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.RespondAsync, LeaseSpec.Get),
-        Exempt(Put(RenewLease.RespondAsync, LeaseSpec.Keep)),
+        Exempt(Put(RenewLease.RespondAsync, LeaseSpec.Keep) with { StoredSettings = RenewLease.SettingsOf }),
         Exempt(Delete(EndLease.RespondAsync, LeaseSpec.End))
     )
     {

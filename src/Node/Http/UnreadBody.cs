@@ -4,13 +4,14 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Rejects a setting in the body of a request that takes no body, where it would be ignored. Any other body passes,
-/// because some programs always send one.
+/// Rejects a setting in the body of a request that takes no body, if ignoring it would change the effect. Any other
+/// body passes, because some programs always send one.
 /// </summary>
 internal static class UnreadBody
 {
@@ -41,14 +42,12 @@ internal static class UnreadBody
             return null;
         }
 
-        // What any verb of the route takes counts, so that a delete does not ignore the filter of a list. A ttl is
-        // given in other places, but callers expect it wherever something may expire.
-        var settings = route.Verbs.SelectMany(ParametersOf).Append("ttl").Select(SettingOf).ToHashSet();
+        var settings = SettingsOf(route, verb).Select(SettingOf).ToHashSet();
         _ = QueryParameters.Read(call.Target.Query, out var query);
-        var applied = query.Remaining();
+        var inEffect = query.Remaining().Concat(verb.StoredSettings?.Invoke(call) ?? []).Select(MeaningOf).ToHashSet();
         var ignored = Array.Find(
             members,
-            member => settings.Contains(SettingOf(member.Name)) && !applied.Contains(member)
+            member => settings.Contains(SettingOf(member.Name)) && !inEffect.Contains(MeaningOf(member))
         );
         if (ignored.Name is not { } name)
         {
@@ -60,6 +59,24 @@ internal static class UnreadBody
             : "it has no such setting";
         return Problem.Malformed(name, $"{name} is in the body, which this request does not read: {advice}");
     }
+
+    /// <summary>The names that count as settings in a request's body.</summary>
+    private static IEnumerable<string> SettingsOf(Route route, RouteVerb verb)
+    {
+        // Programs send a row, a lock or a lease along with its delete, so only a precondition is meant as a setting.
+        if (verb.Verb == "DELETE" && route.Path.EndsWith('}'))
+        {
+            return ["if-match", "if-none-match"];
+        }
+
+        // What any verb of the route takes counts, so that a delete does not ignore the filter of a list. A ttl is
+        // given in other places, but callers expect it wherever something may expire.
+        return route.Verbs.SelectMany(ParametersOf).Append("ttl");
+    }
+
+    /// <summary>A setting and its value, in one form for all spellings, such as 60s and 1m.</summary>
+    private static (string Setting, string Value) MeaningOf((string Name, string Value) member) =>
+        (SettingOf(member.Name), Duration.TryParse(member.Value, out var time) ? Duration.Format(time) : member.Value);
 
     /// <summary>One word for all spellings of a setting, and for the names that clients have for it.</summary>
     private static string SettingOf(string name) =>
@@ -93,7 +110,10 @@ internal static class UnreadBody
                 .. json
                     .RootElement.EnumerateObject()
                     .Where(static member => member.Value.ValueKind != JsonValueKind.Null)
-                    .Select(static member => (member.Name, member.Value.GetRawText().Trim('"'))),
+                    .Select(static member => (member.Name, TextOf(member.Value))),
             ];
     }
+
+    private static string TextOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText();
 }

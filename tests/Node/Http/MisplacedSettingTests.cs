@@ -8,7 +8,6 @@ public sealed class MisplacedSettingTests
     [Theory]
     [InlineData("PUT", "/v1/locks/l", """{"ttl":"1h","owner":"me"}""", "ttl")]
     [InlineData("PUT", "/v1/locks/l?ttl=10s", "ttl=1h", "ttl")]
-    [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", "Ttl")]
     [InlineData("DELETE", "/v1/tables/t/rows?prefix=a", """{"where":["n:eq:1"]}""", "where")]
     [InlineData("DELETE", "/v1/tables/t/rows?prefix=a", """{"filter":"n:eq:1"}""", "filter")]
     [InlineData("DELETE", "/v1/tables/t/rows/a", """{"ifMatch":1}""", "ifMatch")]
@@ -38,6 +37,28 @@ public sealed class MisplacedSettingTests
         await using var node = await TestNode.LeaderAsync();
 
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/locks/l?owner=me", body)).Status);
+    }
+
+    [Theory]
+    [InlineData("PUT", "/v1/leases/1", """{"id":1,"ttl":"600s"}""", 200)]
+    [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", 400)]
+    [InlineData("DELETE", "/v1/leases/1", """{"id":1,"ttl":"10m"}""", 200)]
+    [InlineData("PUT", "/v1/locks/l?owner=j%C3%BCrgen&ttl=60s", """{"owner":"j\u00fcrgen","ttl":"1m"}""", 200)]
+    [InlineData("DELETE", "/v1/locks/l?owner=j%C3%BCrgen", """{"name":"l","fence":2,"ttl":"1m"}""", 200)]
+    [InlineData("DELETE", "/v1/kv/a", """{"site":"berlin","lease":1,"ttl":"1h"}""", 200)]
+    public async Task Body_is_rejected_only_if_it_asks_for_another_effect(
+        string verb,
+        string target,
+        string body,
+        int status
+    )
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("POST", "/v1/leases", """{"ttl":"10m"}""");
+        await node.WriteAsync("PUT", "/v1/locks/l?owner=j%C3%BCrgen&ttl=1m");
+        await node.WriteAsync("PUT", "/v1/kv/a", "v");
+
+        Assert.Equal(status, (await node.SendAsync(verb, target, body)).Status);
     }
 
     [Fact]

@@ -70,9 +70,8 @@ internal static class RowChangeCommands
         new("--ttl")
         {
             Description =
-                "The row expires after this time, as 30s. In a table without a leader, "
-                + "the value 'never' overrides the table's "
-                + "default.",
+                "The row expires after this time, as 30s. 'never' ends an expiry in 'row touch', and overrides the "
+                + "default of a table without a leader.",
             HelpName = "time",
             CustomParser = ParseTtl,
         };

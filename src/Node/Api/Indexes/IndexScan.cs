@@ -145,7 +145,7 @@ internal sealed class IndexScan
                 filter?.Filters ?? [],
                 static (where, bound) =>
                 {
-                    // In a column that can't be null, null means that text.
+                    // In a column that can't be null, eq:null means that text.
                     var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
                     return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
                 }

@@ -14,7 +14,7 @@ const TONES = { ready: 'good', building: 'warn', failed: 'bad' };
 const indexesPath = table => `${tablePath(table)}/indexes`;
 
 export const readIndexes = async (table, signal) =>
-  (await get(`${indexesPath(table)}?consistency=local`, { signal })).indexes;
+  (await get(`${indexesPath(table)}?consistency=local`, { signal })).items;
 
 /** @param signal ends the panel */
 export function indexesPanel({ name: table, columns, sites }, signal) {

@@ -67,8 +67,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
         }
 
-        // A value without quotes also matches as a string: in a column of any type, and null where it can only be text.
-        var matchesText = operand[0] != '"' && (type == ColumnKind.Any || (type == ColumnKind.String && !isNullable));
+        // A value without quotes also matches as a string: in a column of any type, and where eq:null could find nothing
+        // else. With other comparisons null stays null, because ne:null asks for every row that has a value.
+        var canOnlyBeText = type == ColumnKind.String && !isNullable && Comparison == Comparison.Equal;
+        var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
         bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
         {

@@ -150,7 +150,7 @@ internal sealed record IndexBody(
 );
 
 [Described("The indexes of a table, by name.", Name = "Indexes")]
-internal sealed record IndexListBody(IReadOnlyList<IndexBody> Indexes);
+internal sealed record IndexListBody(IReadOnlyList<IndexBody> Items);
 
 [Described("An index is right if nothing is missing or extra.", Name = "IndexVerification")]
 internal sealed record IndexVerifiedBody(

@@ -1,6 +1,8 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Http.Leases;
 
@@ -15,6 +17,17 @@ internal static class RenewLease
         var problem =
             LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
         return problem is not null ? call.RejectAsync(problem) : LeaseRequests.KeepAliveAsync(call, id);
+    }
+
+    /// <summary>The TTL that a renewal gives the lease; none if this node does not know the lease.</summary>
+    public static (string Name, string Value)[] SettingsOf(Call call)
+    {
+        using var rows = call.ReadRows();
+        return
+            LeasePath.Read(call, out var id) is null
+            && rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), rows.Position.Revision) is { } lease
+            ? [("ttl", LeasePath.FormatTtl(LeaseRecord.Read(lease.Value.Span).TtlMs))]
+            : [];
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LeaseTime lease)

@@ -23,7 +23,7 @@ public sealed class IndexTests
         Assert.Equal((201, Body), (created.Status, created.Text));
         Assert.Equal(200, (await node.IndexAsync("i", unique: false, "s", "n")).Status);
         Assert.Equal("table-conflict", (await node.IndexAsync("i", unique: true, "s", "n")).Code);
-        Assert.Equal($$"""{"indexes":[{{Body}}]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
+        Assert.Equal($$"""{"items":[{{Body}}]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
         Assert.Equal("r0002 r0001 r0000", await node.KeysAsync("index=i"));
         var before = node.Store.Applied.Revision;
 
@@ -218,7 +218,7 @@ public sealed class IndexTests
         Assert.Equal(before + 1, (await node.SendAsync("DELETE", "/v1/tables/t")).Revision);
         await node.DefineAsync();
 
-        Assert.Equal("""{"indexes":[]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
+        Assert.Equal("""{"items":[]}""", (await node.GetAsync("/v1/tables/t/indexes")).Text);
         using var rows = node.Store.Read();
         Assert.All(TableIndex.Of(rows, "t", before), index => Assert.Equal(default, rows.SizeOf(index.Entries)));
     }
@@ -376,6 +376,8 @@ public sealed class IndexTests
         await node.RowAsync("a", """{"x":"null"}""");
 
         Assert.Equal("a", await node.KeysAsync("where=x:eq:null"));
+        Assert.Equal("a", await node.KeysAsync("where=x:ne:null"));
+        Assert.Equal("", await node.KeysAsync("index=x&where=x:ge:null"));
     }
 
     [Fact]

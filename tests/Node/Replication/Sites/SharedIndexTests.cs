@@ -30,7 +30,7 @@ public sealed class SharedIndexTests
 
         Assert.Equal("b c a", await us.KeysAsync("index=s"));
         await us.AssertVerifiedAsync("s");
-        Assert.Equal("""{"indexes":[]}""", (await eu.GetAsync("/v1/tables/t/indexes")).Text);
+        Assert.Equal("""{"items":[]}""", (await eu.GetAsync("/v1/tables/t/indexes")).Text);
     }
 
     [Fact]
