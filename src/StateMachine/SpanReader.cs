@@ -17,6 +17,9 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
 
     private readonly ReadOnlySpan<byte> _source = source;
     private readonly string _what = what;
+
+    // The memory whose span is read; empty if the caller had only a span.
+    private ReadOnlyMemory<byte> _memory;
     private bool _isUntrusted;
     private int _offset;
 
@@ -31,6 +34,10 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     /// A reader of bytes that may be damaged, such as another node's. It throws <see cref="InvalidDataException"/>.
     /// </summary>
     public static SpanReader OfUntrusted(ReadOnlySpan<byte> source) => new(source, "a record") { _isUntrusted = true };
+
+    /// <summary>A reader whose <see cref="LongMemory"/> copies nothing.</summary>
+    public static SpanReader InPlace(ReadOnlyMemory<byte> source, string what) =>
+        new(source.Span, what) { _memory = source };
 
     public byte U8(string field = AnyField) => Slice(1, field)[0];
 
@@ -68,7 +75,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public readonly SpanReader At(int offset)
     {
         Require(offset >= 0 && offset <= _source.Length, "an offset is outside");
-        return new SpanReader(_source, _what) { _offset = offset, _isUntrusted = _isUntrusted };
+        return this with { _offset = offset };
     }
 
     public bool Flag(string field)
@@ -97,6 +104,13 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     {
         var length = LongSlice().Length;
         return source.Slice(_offset - length, length);
+    }
+
+    /// <summary>Length:u32 and bytes. They are copied, unless the reader is <see cref="InPlace"/>.</summary>
+    public ReadOnlyMemory<byte> LongMemory(string field)
+    {
+        var bytes = LongSlice(field);
+        return _memory.IsEmpty ? bytes.ToArray() : _memory.Slice(_offset - bytes.Length, bytes.Length);
     }
 
     /// <summary>Length:u32 and bytes, copied.</summary>
@@ -136,6 +150,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         return new SpanReader(_source[.._offset], _what)
         {
             _offset = _offset - (int)length,
+            _memory = _memory,
             _isUntrusted = _isUntrusted,
         };
     }

@@ -138,7 +138,7 @@ internal sealed partial class Proposer(
         var pending = new PendingProposal(transaction, durability)
         {
             // The most disk space that it can need. With enough free space, no closer estimate is made.
-            WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction.Span),
+            WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction),
         };
         onQueued?.Invoke(pending);
         lock (_gate)

@@ -54,7 +54,7 @@ internal sealed partial class EntryApplication
         in AppliedPosition before,
         long index,
         long term,
-        ReadOnlySpan<byte> entry,
+        ReadOnlyMemory<byte> entry,
         out Outcome[] outcomes
     )
     {
@@ -68,7 +68,7 @@ internal sealed partial class EntryApplication
             return position;
         }
 
-        var reader = EntryCodec.ReadTransactions(entry);
+        var reader = EntryReader.InPlace(entry);
         position = position with { Time = Math.Max(before.Time, reader.Header.Time) };
         _leaderTime = reader.Header.Time;
 #if CHAOS

@@ -80,9 +80,9 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     /// <summary>What a transaction costs at most, whatever the rows are.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
-    public static long MaxCostOf(ReadOnlySpan<byte> transaction)
+    public static long MaxCostOf(ReadOnlyMemory<byte> transaction)
     {
-        var read = EntryReader.ReadStandalone(transaction);
+        var read = EntryReader.ReadInPlace(transaction);
         return read.Kind switch
         {
             CommandKind.Put or CommandKind.Delete => MaxRewriteLength,

@@ -7,14 +7,20 @@ public ref struct EntryReader
     private int _remaining;
 
     internal EntryReader(ReadOnlySpan<byte> entry)
+        : this(new SpanReader(entry, "log entry")) { }
+
+    private EntryReader(SpanReader entry)
     {
-        _reader = new SpanReader(entry, "log entry");
+        _reader = entry;
         Header = EntryCodec.ReadHeader(ref _reader);
         _remaining = Header.Count;
     }
 
     /// <summary>The entry's header.</summary>
     public EntryHeader Header { get; }
+
+    /// <summary>A reader whose transactions keep the values of their puts in the entry, without a copy.</summary>
+    internal static EntryReader InPlace(ReadOnlyMemory<byte> entry) => new(SpanReader.InPlace(entry, "log entry"));
 
     /// <summary>Reads the next transaction.</summary>
     /// <param name="transaction">The transaction; its parts are slices of the entry.</param>
@@ -40,6 +46,13 @@ public ref struct EntryReader
     public static TransactionView ReadStandalone(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction, "transaction");
+        return Read(ref reader, EntryCodec.Format);
+    }
+
+    /// <summary>Like <see cref="ReadStandalone"/>, but the values of puts stay in the given memory.</summary>
+    internal static TransactionView ReadInPlace(ReadOnlyMemory<byte> transaction)
+    {
+        var reader = SpanReader.InPlace(transaction, "transaction");
         return Read(ref reader, EntryCodec.Format);
     }
 

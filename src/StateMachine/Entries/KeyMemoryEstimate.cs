@@ -24,8 +24,10 @@ public static class KeyMemoryEstimate
         long maxBytes = 0
     )
     {
-        // A transaction that is shorter than a long key can't contain one.
-        var mayHaveLongKeys = transaction.Length > FieldLimits.MaximumKeyLength;
+        // A long key needs its bytes, and an entry format that has such keys.
+        var mayHaveLongKeys =
+            transaction.Length > FieldLimits.MaximumKeyLength
+            && EntryCodec.FormatOf(transaction) >= EntryFormats.OfLongKeys;
         if (store is null && !mayHaveLongKeys)
         {
             return default;

@@ -56,7 +56,7 @@ public abstract partial record Operation
                 lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
                 "the lease is neither there nor new"
             );
-            return new Put(table, key, reader.LongBytes("value"), Names.OrNull(contentType), lease, keyIsRevision);
+            return new Put(table, key, reader.LongMemory("value"), Names.OrNull(contentType), lease, keyIsRevision);
         }
 
         internal override void Write(ByteWriter writer)

@@ -167,7 +167,7 @@ public sealed partial class RowStore : IStateMachine
         var tokenChangesBefore = _generation.Application.TokenChanges;
         try
         {
-            var after = _generation.Application.Apply(before, index, term, entry.Span, out var outcomes);
+            var after = _generation.Application.Apply(before, index, term, entry, out var outcomes);
             CommitAndPublish(after, tokenChangesBefore);
             RequestIndexingIfDue();
             if (_generation.Application.LeaderlessChanges != leaderlessChangesBefore)
