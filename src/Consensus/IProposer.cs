@@ -95,6 +95,9 @@ public abstract record Proposal
 {
     private Proposal() { }
 
+    /// <summary>Whether it did nothing, because a table's definition is not the one that it requires.</summary>
+    public bool IsTableChanged() => this is Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
+
     /// <summary>Committed and applied.</summary>
     /// <param name="Outcome">What it did.</param>
     /// <param name="Index">Its entry's index.</param>

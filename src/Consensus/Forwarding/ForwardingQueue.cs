@@ -60,17 +60,13 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
     )
     {
         var responses = await QueueAsync(batch with { Transactions = [KeyProbe.Encode(key)] }, cancellation);
-        if (responses is not [Proposal.Done done])
-        {
-            return responses;
-        }
-
+        bool mustSend;
         lock (_gate)
         {
-            _abandoned.Forget(key);
+            mustSend = responses is [var response] && _abandoned.OnProbed(key, response);
         }
 
-        return KeyProbe.IsMiss(done.Outcome) ? await QueueAsync(batch, cancellation) : responses;
+        return mustSend ? await QueueAsync(batch, cancellation) : responses;
     }
 
     private async ValueTask<Proposal[]?> QueueAsync(ProposalBatch batch, CancellationToken cancellation)

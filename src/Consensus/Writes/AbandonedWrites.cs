@@ -53,7 +53,17 @@ internal sealed class AbandonedWrites(TimeSpan maxAge, TimeProvider time)
     public IdempotencyOptions? KeyOfRetry(ReadOnlySpan<byte> transaction) =>
         _keys.Count > 0 && KeyProbe.KeyOf(transaction) is { } key && _keys.Contains(key) ? key : null;
 
-    public void Forget(IdempotencyOptions key) => _keys.Remove(key);
+    /// <summary>Takes the response to a retry's probe. Once a probe is applied, its key needs no further one.</summary>
+    /// <returns>Whether the first attempt has left no outcome, so that the retry itself must be sent.</returns>
+    public bool OnProbed(IdempotencyOptions key, Proposal response)
+    {
+        if (response is Proposal.Done)
+        {
+            _keys.Remove(key);
+        }
+
+        return response.IsTableChanged();
+    }
 
     public void ForgetKeys() => _keys.Clear();
 }

@@ -30,16 +30,12 @@ internal sealed partial class Proposer
     )
     {
         var response = await ProposeAsync(KeyProbe.Encode(key), durability, cancellation, deferred);
-        if (response is not Proposal.Done done)
-        {
-            return response;
-        }
-
+        bool mustSend;
         lock (_gate)
         {
-            _abandoned.Forget(key);
+            mustSend = _abandoned.OnProbed(key, response);
         }
 
-        return KeyProbe.IsMiss(done.Outcome) ? await ProposeAsync(transaction, durability, cancellation) : response;
+        return mustSend ? await ProposeAsync(transaction, durability, cancellation) : response;
     }
 }

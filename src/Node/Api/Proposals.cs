@@ -108,7 +108,7 @@ internal static class Proposals
                 return stored;
             }
 
-            if (!IsTableChanged(proposal))
+            if (!proposal.IsTableChanged())
             {
                 return new Decision(proposal, Rejection: null);
             }
@@ -157,10 +157,9 @@ internal static class Proposals
         {
             var probe = await node.Consensus.ProposeAsync(KeyProbe.Encode(key), Durability.Quorum, deadline.Token);
 
-            // A stored outcome is final, and so is a failure of the probe itself.
-            return probe is Proposal.Done done && KeyProbe.IsMiss(done.Outcome)
-                ? null
-                : new Decision(probe, Rejection: null);
+            // A stored outcome is final, and so is a failure to commit the probe.
+            var isKeyUnknown = probe.IsTableChanged();
+            return isKeyUnknown ? null : new Decision(probe, Rejection: null);
         }
 
         // Without a key, wait as a linearizable read does.
@@ -231,10 +230,6 @@ internal static class Proposals
 
     private static Problem DefinitionKeptChanging() =>
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
-
-    /// <summary>Whether a transaction did nothing, because a table's definition is not the one it requires.</summary>
-    private static bool IsTableChanged(Proposal proposal) =>
-        proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
 
     /// <summary>Wraps a transaction with the idempotency key and the fences, if there are any.</summary>
     public static ReadOnlyMemory<byte> Frame(

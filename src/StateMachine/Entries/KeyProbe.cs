@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it does nothing
-/// and stores no outcome. If the key is known, it returns the stored outcome instead.
+/// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it fails with
+/// <see cref="FailureKind.TableChanged"/>, and stores no outcome. If the key is known, it returns the stored one.
 /// </summary>
 public static class KeyProbe
 {
@@ -12,9 +12,6 @@ public static class KeyProbe
 
     /// <summary>Encodes the probe for a key.</summary>
     public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeFramed(key, [], _transaction);
-
-    /// <summary>Whether a probe with this outcome has found nothing under its key.</summary>
-    public static bool IsMiss(Outcome outcome) => outcome is Outcome.Failed { Kind: FailureKind.TableChanged };
 
     /// <summary>The idempotency key of an encoded transaction; null if it has none.</summary>
     public static IdempotencyOptions? KeyOf(ReadOnlySpan<byte> transaction)

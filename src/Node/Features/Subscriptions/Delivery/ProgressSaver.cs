@@ -199,7 +199,7 @@ internal sealed class ProgressSaver(
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));
         var proposal = await services.Consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token);
         // The definition or the term has changed, so this instance is outdated and must be loaded again.
-        if (proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } })
+        if (proposal.IsTableChanged())
         {
             subscription.End();
         }
