@@ -11,6 +11,7 @@ public readonly struct Writable
     private Writable(int stateVersion) => _version = stateVersion;
 
     public bool AnnouncedRetries => _version >= EntryFormats.OfAnnouncedRetries;
+    public bool BlockedHomes => _version >= EntryFormats.OfBlockedHomes;
     public bool BoundedPatches => _version >= EntryFormats.OfBoundedPatches;
     public bool Branches => _version >= EntryFormats.OfBranches;
     public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
@@ -25,6 +26,7 @@ public readonly struct Writable
     public bool PatchedDefaults => _version >= EntryFormats.OfPatchedDefaults;
     public bool Placement => _version >= EntryFormats.OfPlacement;
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
+    public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;
     public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
 
     public static Writable At(int stateVersion) => new(stateVersion);

@@ -43,7 +43,10 @@ internal sealed class SessionTokens(NodeServices node)
             {
                 using var rows = node.Store.Read();
                 var self = OwnSite.Read(rows);
-                _identity = identity = new(rows.Position.Revision, self?.Format >= PageFormats.Fourth ? self : null);
+                _identity = identity = new(
+                    rows.Position.Revision,
+                    PageFeatures.Of(self?.Format).Sessions ? self : null
+                );
             }
 
             return identity.Self;

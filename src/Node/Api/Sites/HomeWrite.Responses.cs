@@ -49,7 +49,8 @@ internal sealed partial class HomeWrite
     /// an older release (with the first page format) compares that translation. So it may report a reused idempotency
     /// key for a proper retry, whose first attempt it has applied.
     /// </summary>
-    private bool MayMistakeRetryForOtherRequest(SiteRow site) => HasEntityTags && site.Format < PageFormats.Second;
+    private bool MayMistakeRetryForOtherRequest(SiteRow site) =>
+        HasEntityTags && !PageFeatures.Of(site.Format).HomeRetries;
 
     /// <summary>Waits until a write that the site has applied is here too, and responds with its local tag.</summary>
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)

@@ -63,7 +63,7 @@ internal sealed partial class HomeWrite
             // A site of an older release (with the first page format) stores even a failed condition under the key. So
             // the first query with the impossible condition fails there, and the second gets that failure as a replay.
             // The last case below would mistake it for the outcome of the write.
-            HomeOutcome.Unmet when site.Format < PageFormats.Second => false,
+            HomeOutcome.Unmet when !PageFeatures.Of(site.Format).HomeRetries => false,
             // The reply is final if the site has replayed the earlier outcome. It also is if the query, being the write
             // itself, was applied just now, because that site still counts itself as the home.
             _ => reply.IsReplayed || reply.WrittenRevision > 0,

@@ -200,7 +200,7 @@ internal sealed class SiteChanges(
 
         // A link that starts or resumes requests the echo, and may have missed or lost anything.
         var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
-        if (Format >= PageFormats.Fourth && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
+        if (PageFeatures.Of(Format).Returns && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
         {
             page = page with { Head = page.Head with { Returns = returns } };
         }
@@ -225,7 +225,7 @@ internal sealed class SiteChanges(
         builder = new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
         {
             Format = Format,
-            SendsDeltas = accepted.Options.Deltas && Format >= PageFormats.Third,
+            SendsDeltas = accepted.Options.Deltas && PageFeatures.Of(Format).Deltas,
             SendsEcho = accepted.Options.Echo,
         };
         return null;
@@ -302,7 +302,7 @@ internal sealed class SiteChanges(
     /// </summary>
     /// <remarks>Enumerating <paramref name="rest"/> raises the builder's <c>RequiredFormat</c> as needed.</remarks>
     private bool IsTooNewForOldRelease(IEnumerable<ReadOnlyMemory<byte>> rest, SitePageBuilder builder) =>
-        Format < PageFormats.Second && rest.Any(_ => builder.RequiredFormat > Format);
+        !PageFeatures.Of(Format).Branches && rest.Any(_ => builder.RequiredFormat > Format);
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
@@ -311,8 +311,13 @@ internal sealed class SiteChanges(
             accepted.List is { } cachedList && request.Node.Sites is { } sites
                 ? sites.SentTableLists.ToDelta(name, cachedList, page.Head)
                 : page.Head;
-        // From the third page format on, the head also reports how large a transaction this site's disks can take.
-        head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
+        // The head also reports how large a transaction this site's disks can take.
+        head = PageFeatures.Of(Format).MaxWeight
+            ? head with
+            {
+                MaxWeight = DiskSpaceChecks.MaxMerge(request.Node),
+            }
+            : head;
         return request.RespondAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)
         );

@@ -40,7 +40,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     public async ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0)
     {
         // A site of an earlier release rejects a header with a position.
-        var claim = site.Format >= PageFormats.Fourth ? await call.Api.Sites!.GetClaimAsync(deadline.Token) : default;
+        var claim = PageFeatures.Of(site.Format).Claims ? await call.Api.Sites!.GetClaimAsync(deadline.Token) : default;
         var headers = HeadersFor(site, when, claim);
         return await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
     }
@@ -265,8 +265,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((HeaderNames.IdempotencyKey, key));
         }
 
-        // This header names the sending site. An older release, with only the first page format, does not know it.
-        if (site.Format >= PageFormats.Second)
+        if (PageFeatures.Of(site.Format).SenderHeader)
         {
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
             // shows the home that a retry is still the same request.

@@ -75,8 +75,7 @@ internal static class SiteList
                 row.Round,
                 link.RemoteRound,
                 Differing: CountDifferingRows(row, link),
-                // Sites compare rows from the second page format on.
-                IsMutual: row.Format >= PageFormats.Second,
+                IsMutual: PageFeatures.Of(row.Format).Comparisons,
                 Here: ToBody(row.Compared),
                 There: ToBody(link.RemoteComparison)
             )

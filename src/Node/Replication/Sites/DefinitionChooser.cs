@@ -125,7 +125,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// Whether all local nodes understand a block of writes. Those of older releases would ignore it, and a site
     /// accepts the second page format only once none of them is left.
     /// </summary>
-    private static bool CanBlockWrites(OwnSite self) => self.Format >= PageFormats.Second;
+    private static bool CanBlockWrites(OwnSite self) => PageFeatures.Of(self.Format).BlockedHomes;
 
     /// <summary>
     /// Whether one site can adopt the other's definition without an operator. If they differ in more than sites and

@@ -123,7 +123,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     {
         // MergeRulesVersion is null for version 1. A site of release 0.2.0 accepts only the first page format.
         var currentRules = self.MergeRulesVersion ?? 1;
-        var sharesWithLaterRelease = storedOther.Format >= PageFormats.Second && !head.Tables.IsEmpty;
+        var sharesWithLaterRelease = PageFeatures.Of(storedOther.Format).NewerMergeRules && !head.Tables.IsEmpty;
         return self.Format > currentRules && sharesWithLaterRelease;
     }
 
@@ -138,8 +138,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         // Pages in the older formats don't say which rows are on clients' leases. So once both sites accept the third,
         // a comparison fetches that for the tables which are already copied. Comparisons are numbered (Round), and
         // storing a number that neither site has used starts one.
-        var bothAcceptClientLeases = Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
-        var hasLackedClientLeases = !storedOther.Copied.IsEmpty && storedOther.Format < PageFormats.Third;
+        var bothAcceptClientLeases = PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).ClientLeases;
+        var hasLackedClientLeases = !storedOther.Copied.IsEmpty && !PageFeatures.Of(storedOther.Format).ClientLeases;
         var startsComparison = hasLackedClientLeases && bothAcceptClientLeases;
         var round = startsComparison ? Math.Max(storedOther.Round, head.Round) + 1 : storedOther.Round;
         return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);

@@ -25,7 +25,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
     {
         // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
-        if (local.Consensus.StateVersion < EntryFormats.OfBlockedHomes)
+        if (!Writable.At(local.Consensus.StateVersion).BlockedHomes)
         {
             return;
         }

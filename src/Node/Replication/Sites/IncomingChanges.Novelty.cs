@@ -81,7 +81,7 @@ internal static partial class IncomingChanges
             incoming,
             stored.Versions.Seen,
             () =>
-                OwnSite.Read(rows)?.MergeRulesVersion >= PageFormats.Fourth
+                PageFeatures.Of(OwnSite.Read(rows)?.MergeRulesVersion).FoldedOrigins
                     ? SharedRows.Forgotten(rows, table.Name, revision)
                     : VersionVector.Empty
         );

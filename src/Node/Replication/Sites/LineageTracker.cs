@@ -180,7 +180,7 @@ internal sealed class LineageTracker(LocalSite local)
         var isRemoteJoining = remoteLineage.IsNew && !localLineage.IsNew && !localLineage.IsSameTable(remoteLineage);
 
         // A site of an older release records no lineage, so the wait for it would never end.
-        var recordsLineage = site.Format >= PageFormats.Second;
+        var recordsLineage = PageFeatures.Of(site.Format).Lineage;
         return isRemoteJoining && recordsLineage;
     }
 

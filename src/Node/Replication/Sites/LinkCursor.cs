@@ -74,10 +74,10 @@ internal sealed class LinkCursor(TimeProvider time)
     /// <summary>Requests whole rows until it has passed this page, and at least the page's first revision.</summary>
     public void AvoidDeltasIn(PageHead head) => _wholeRowsUntil = (head.Site.Id, Math.Max(head.Next, Next + 1));
 
-    /// <summary>Deltas need the third page format, and are not requested again for a page that has failed.</summary>
+    /// <summary>Deltas are not requested again for a page that has failed.</summary>
     public bool AcceptsDeltas(OwnSite self, SiteRow site)
     {
         var isRetryingFailedPage = site.Id == _wholeRowsUntil.SiteId && Next < _wholeRowsUntil.Revision;
-        return self.Format >= PageFormats.Third && !isRetryingFailedPage;
+        return PageFeatures.Of(self.Format).Deltas && !isRetryingFailedPage;
     }
 }

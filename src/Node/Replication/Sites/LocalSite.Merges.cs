@@ -146,7 +146,7 @@ internal sealed partial record LocalSite
         // Nodes of older releases would not find the list in a separate row. This site moves to the second page format
         // only once all its nodes are upgraded, so that format shows that none of them is left.
         using var rows = Store.Read();
-        return OwnSite.Read(rows)?.Format >= PageFormats.Second;
+        return PageFeatures.Of(OwnSite.Read(rows)?.Format).CopiesApart;
     }
 
     /// <summary>

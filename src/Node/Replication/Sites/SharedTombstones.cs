@@ -96,8 +96,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
                 var folds =
-                    self?.MergeRulesVersion >= PageFormats.Fourth
-                    && PageFormats.OfAll(rows, table.Definition.Sites) >= PageFormats.Fourth;
+                    PageFeatures.Of(self?.MergeRulesVersion).FoldedOrigins
+                    && PageFeatures.Of(PageFormats.OfAll(rows, table.Definition.Sites)).FoldedOrigins;
 #if CHAOS
                 folds &= !Mutant.Is(SiteMutants.KeepEndedOrigins);
 #endif

@@ -161,7 +161,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     }
 
     /// <summary>A site of an older release, with the first page format, always sends the rows themselves.</summary>
-    private static bool SendsHashes(SiteRow site) => site.Format >= PageFormats.Second;
+    private static bool SendsHashes(SiteRow site) => PageFeatures.Of(site.Format).Comparisons;
 
     private async ValueTask FinishTableAsync(SiteRow site, Table table, CancellationToken stop)
     {

@@ -25,7 +25,7 @@ internal sealed partial class SitePageBuilder
     /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
     /// One that accepts only the first page format, as older releases do, gets neither.
     /// </summary>
-    private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
+    private bool AcceptsLostVersionUpdates => PageFeatures.Of(Format).LostVersionUpdates;
 
     /// <summary>
     /// Adds the current change if it writes a record or a lost version of a table that the site shares.

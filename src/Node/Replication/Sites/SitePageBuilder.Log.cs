@@ -84,7 +84,12 @@ internal sealed partial class SitePageBuilder
 
         var head = Head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
         // An interrupted transaction may have its shared rows in a later chunk.
-        return PageOf(head with { IsAwaited = Format >= PageFormats.Fourth && (_hasSharedChange || HasMoreChunks) });
+        return PageOf(
+            head with
+            {
+                IsAwaited = PageFeatures.Of(Format).Sessions && (_hasSharedChange || HasMoreChunks),
+            }
+        );
     }
 
     /// <summary>

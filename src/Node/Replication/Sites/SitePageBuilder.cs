@@ -247,8 +247,8 @@ internal sealed partial class SitePageBuilder
     {
         // Here it is this site's own format that counts, not the requester's. Lease is 0 for a row without one.
         var self = Head.Site;
-        var replicatesDeadlines = self.Format >= PageFormats.Second;
-        if (row is not { Lease: > 0 } || !replicatesDeadlines)
+        var replicates = PageFeatures.Of(self.Format);
+        if (row is not { Lease: > 0 } || !replicates.Deadlines)
         {
             return record;
         }
@@ -261,14 +261,13 @@ internal sealed partial class SitePageBuilder
 
         var lease = LeaseRecord.Read(stored.Value.Span);
         var expiries = record.Expiries;
-        var replicatesClientLeases = self.Format >= PageFormats.Third;
         if (lease.Implicit)
         {
             // The server has created the lease, as for a put with a TTL.
             var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: Head.Clock);
             expiries = expiries.With(record.Versions.Newest!.Stamp, deadline);
         }
-        else if (replicatesClientLeases)
+        else if (replicates.ClientLeases)
         {
             var endOfClientLease = ExpiryLeases.OfClientLease(self.Name, row.Lease, lease);
             expiries = expiries.WithRow(record.Versions, endOfClientLease);

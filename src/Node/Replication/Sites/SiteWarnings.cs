@@ -117,7 +117,7 @@ internal sealed partial class SiteWarnings(
     /// </param>
     private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte pageFormat, TimeSpan historyAhead)
     {
-        if (pageFormat < PageFormats.Third)
+        if (!PageFeatures.Of(pageFormat).SafeRollbacks)
         {
             yield return new SiteWarning(
                 OldVersion,

@@ -55,7 +55,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
     /// so the site always writes under its usual origin.
     /// </summary>
-    private bool IsSupported => local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin;
+    private bool IsSupported => Writable.At(local.Consensus.StateVersion).SpareOrigin;
 
     /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
     public bool IsSafe()

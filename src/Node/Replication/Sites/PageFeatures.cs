@@ -1,0 +1,36 @@
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// What a site can do, by the newest page format that it accepts. Code that has an older way asks here, and does not
+/// compare the numbers of <see cref="PageFormats"/>.
+/// </summary>
+internal readonly struct PageFeatures
+{
+    private readonly int _format;
+
+    private PageFeatures(int format) => _format = format;
+
+    public bool BlockedHomes => _format >= PageFormats.Second;
+    public bool Branches => _format >= PageFormats.Second;
+    public bool Comparisons => _format >= PageFormats.Second;
+    public bool CopiesApart => _format >= PageFormats.Second;
+    public bool Deadlines => _format >= PageFormats.Second;
+    public bool HomeRetries => _format >= PageFormats.Second;
+    public bool Lineage => _format >= PageFormats.Second;
+    public bool LostVersionUpdates => _format >= PageFormats.Second;
+    public bool NewerMergeRules => _format >= PageFormats.Second;
+    public bool SenderHeader => _format >= PageFormats.Second;
+
+    public bool ClientLeases => _format >= PageFormats.Third;
+    public bool Deltas => _format >= PageFormats.Third;
+    public bool MaxWeight => _format >= PageFormats.Third;
+    public bool SafeRollbacks => _format >= PageFormats.Third;
+
+    public bool Claims => _format >= PageFormats.Fourth;
+    public bool FoldedOrigins => _format >= PageFormats.Fourth;
+    public bool Returns => _format >= PageFormats.Fourth;
+    public bool Sessions => _format >= PageFormats.Fourth;
+
+    /// <summary>Takes a page format, or the version of the merge rules with its number. Null is the first.</summary>
+    public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
+}
