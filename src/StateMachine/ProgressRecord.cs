@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftCluster.StateMachine;
 
 /// <summary>The records that a subscription has beside its row.</summary>
@@ -48,10 +46,11 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
     public byte[] ToArray()
     {
         var record = new byte[HeadLength + Content.Length];
-        record[0] = Format;
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(1), Created);
-        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(9), Written);
-        Content.CopyTo(record.AsMemory(HeadLength));
+        var writer = new SpanWriter(record);
+        writer.U8(Format);
+        writer.I64(Created);
+        writer.I64(Written);
+        writer.Bytes(Content.Span);
         return record;
     }
 }

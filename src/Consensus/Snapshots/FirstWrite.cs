@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Transport;
@@ -157,9 +156,10 @@ internal sealed class FirstWrite
     {
         _recorded = recorded;
         Span<byte> bytes = stackalloc byte[Bytes];
-        BinaryPrimitives.WriteInt64LittleEndian(bytes, recorded.Index);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], recorded.Term);
-        BinaryPrimitives.WriteInt64LittleEndian(bytes[16..], recorded.Time);
+        var writer = new SpanWriter(bytes);
+        writer.I64(recorded.Index);
+        writer.I64(recorded.Term);
+        writer.I64(recorded.Time);
         SmallFile.WriteChecksum(bytes);
         try
         {
@@ -171,14 +171,13 @@ internal sealed class FirstWrite
         }
     }
 
-    private static WriteRecord? Decode(ReadOnlySpan<byte> bytes) =>
-        bytes.Length == Bytes && SmallFile.HasValidChecksum(bytes)
-            ? new WriteRecord(
-                BinaryPrimitives.ReadInt64LittleEndian(bytes),
-                BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),
-                BinaryPrimitives.ReadInt64LittleEndian(bytes[16..])
-            )
+    private static WriteRecord? Decode(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new SpanReader(bytes, "first write");
+        return bytes.Length == Bytes && SmallFile.HasValidChecksum(bytes)
+            ? new WriteRecord(Index: reader.I64(), Term: reader.I64(), Time: reader.I64())
             : null;
+    }
 
     private sealed record WriteRecord(long Index, long Term, long Time);
 }

@@ -88,10 +88,8 @@ public static class Notes
             return false;
         }
 
-        var change = new TableSize(
-            BinaryPrimitives.ReadInt64LittleEndian(note),
-            BinaryPrimitives.ReadInt64LittleEndian(note.AsSpan(sizeof(long)))
-        );
+        var reader = new SpanReader(note, "rejected change");
+        var change = new TableSize(reader.I64("rows"), reader.I64("bytes"));
         var quotas = new Quotas();
         quotas.Update(KvTable, definition.Value.Span);
         return quotas.Find(KvTable)?.FindViolation(KvTable, rows.SizeOf(KvTable), change) is not null;
@@ -134,8 +132,9 @@ public static class Notes
         if (table == KvTable)
         {
             Span<byte> note = stackalloc byte[2 * sizeof(long)];
-            BinaryPrimitives.WriteInt64LittleEndian(note, change.Rows);
-            BinaryPrimitives.WriteInt64LittleEndian(note[sizeof(long)..], change.Bytes);
+            var writer = new SpanWriter(note);
+            writer.I64(change.Rows);
+            writer.I64(change.Bytes);
             rows.WriteNote(Rejection, note);
         }
     }
