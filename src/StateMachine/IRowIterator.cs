@@ -8,7 +8,6 @@ internal interface IRowIterator : IDisposable
     /// <summary>The row's key, without its table; valid until the next move.</summary>
     ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>The row's metadata.</summary>
     RowMetadata Metadata { get; }
 
     /// <summary>The row's content type; null when none was given.</summary>

@@ -24,7 +24,6 @@ internal static class ConfigurationCodec
     /// </summary>
     private const byte FormatWithIpAddresses = 2;
 
-    /// <summary>The format without a state version.</summary>
     private const byte FormatWithoutStateVersion = 1;
 
     /// <summary>Stands for a priority that was never set.</summary>

@@ -9,7 +9,6 @@ internal abstract class Background(string name) : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Starts the task.</summary>
     public void Start() => _running = BackgroundTasks.RunAsync(name, OnFailure.EndNode, RunAsync, _stopping.Token);
 
     public async ValueTask DisposeAsync()

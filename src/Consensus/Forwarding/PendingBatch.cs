@@ -17,7 +17,6 @@ internal sealed class PendingBatch(ProposalBatch batch)
 
     public ProposalBatch Batch => batch;
 
-    /// <summary>The bytes of its transactions.</summary>
     public long Bytes { get; } = batch.Transactions.Sum(transaction => (long)transaction.Length);
 
     /// <summary>The timestamp of its frame while that is in flight; otherwise 0. The queue's lock guards it.</summary>

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>What the core of consensus needs from a node's storage.</summary>
 internal interface ICoreStorage
 {
-    /// <summary>The log.</summary>
     IRaftLog Log { get; }
 
     /// <summary>The term and the vote.</summary>

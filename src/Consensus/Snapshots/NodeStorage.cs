@@ -36,7 +36,6 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         _log = log;
     }
 
-    /// <summary>The rows.</summary>
     public RowStore Rows { get; }
 
     /// <summary>Why the node is being rebuilt from the others; null when it is not.</summary>

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Consensus.Telemetry;
 /// </summary>
 internal static class NodeTrace
 {
-    /// <summary>The name of the source.</summary>
     public const string SourceName = "RaftCluster.Node";
 
     private const string TraceParent = "traceparent";

@@ -94,7 +94,6 @@ internal abstract record Result
     public sealed record TablesListed(long Revision, long At, IReadOnlyList<(Table Table, TableSize? Size)> Items)
         : Result;
 
-    /// <summary>A token.</summary>
     public sealed record TokenFound(long Revision, NamedToken Token) : Result;
 
     /// <summary>All tokens.</summary>

@@ -16,7 +16,6 @@ public ref struct EntryReader
         _remaining = Header.Count;
     }
 
-    /// <summary>The entry's header.</summary>
     public EntryHeader Header { get; }
 
     /// <summary>A reader whose transactions keep the values of their puts in the entry, without a copy.</summary>

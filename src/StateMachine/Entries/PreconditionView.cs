@@ -14,7 +14,6 @@ public readonly ref struct PreconditionView
         _revisions = revisions;
     }
 
-    /// <summary>The kind of precondition.</summary>
     public PreconditionKind Kind { get; }
 
     /// <summary>Whether all listed revisions are at least 1.</summary>

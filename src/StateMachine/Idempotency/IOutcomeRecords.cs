@@ -19,7 +19,6 @@ internal interface IOutcomeRecords
     /// <param name="time">The time in microseconds since 1970 (UTC); not earlier than that of any other record.</param>
     void Store(byte[] key, long time, byte[] record);
 
-    /// <summary>Forgets a record.</summary>
     void Forget(in OutcomeRecordInfo record);
 
     /// <summary>The oldest record, with ties broken by the lowest key; null if there is none.</summary>

@@ -3,7 +3,6 @@ namespace RaftCluster.StateMachine;
 /// <summary>Read access to rows, for evaluating conditions.</summary>
 internal interface IRowLookup
 {
-    /// <summary>Reads a row's metadata.</summary>
     RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key);
 
     /// <summary>Reads a row; null when there is none.</summary>

@@ -72,7 +72,6 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Why the transaction failed; null if it has not.</summary>
     public OperationFailure? Failure { get; private set; }
 
-    /// <summary>Reads a row's metadata.</summary>
     public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
         FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
 

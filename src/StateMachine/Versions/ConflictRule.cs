@@ -35,7 +35,6 @@ public static class ConflictRules
     /// <summary>The names, in the order of the rules.</summary>
     public static IReadOnlyList<string> Names { get; } = ["newest", "record", "prompt", "home", "merge"];
 
-    /// <summary>A rule's name.</summary>
     public static string Name(this ConflictRule rule) => Names[(int)rule];
 
     /// <summary>Whether a row may have several versions.</summary>

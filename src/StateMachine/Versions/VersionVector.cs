@@ -17,7 +17,6 @@ public sealed class VersionVector : IEquatable<VersionVector>
 
     private VersionVector(ImmutableArray<(ulong Origin, long Number)> origins) => _origins = origins;
 
-    /// <summary>The empty vector.</summary>
     public static VersionVector Empty { get; } = new([]);
 
     /// <summary>The origins and their highest numbers, by origin.</summary>

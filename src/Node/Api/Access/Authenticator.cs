@@ -235,7 +235,6 @@ internal sealed class Authenticator(
             );
     }
 
-    /// <summary>Whether a token has expired.</summary>
     public bool HasExpired(TokenRow row) => HasExpired(row, TimeSpan.Zero);
 
     private bool HasExpired(TokenRow row, TimeSpan grace) =>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Api;
 /// <param name="Prefix">What the keys begin with; empty for every key.</param>
 internal sealed record Scope(string Table, string Prefix)
 {
-    /// <summary>The keys.</summary>
     public KeyRange Keys { get; private init; } = KeyRange.Prefix(Encoding.UTF8.GetBytes(Prefix));
 
     /// <summary>

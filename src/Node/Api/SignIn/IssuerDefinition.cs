@@ -60,7 +60,6 @@ internal sealed record IssuerDefinition(
             ? EntryFormats.OfIssuerOptions
             : EntryFormats.OfIssuers;
 
-    /// <summary>Parses a definition.</summary>
     public static ValidationError? Parse(JsonElement json, out IssuerDefinition definition)
     {
         // The definition keeps the element, so it must outlive the caller's document.

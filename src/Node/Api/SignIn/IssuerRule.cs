@@ -35,7 +35,6 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
     /// <summary>Whether a JWT meets all of its conditions.</summary>
     public bool Matches(JsonElement claims) => When.All(condition => condition.IsMetBy(claims));
 
-    /// <summary>Parses a rule.</summary>
     public static ValidationError? Parse(JsonElement json, out IssuerRule rule)
     {
         var reader = new ObjectReader(json);

@@ -31,7 +31,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     /// <summary>Whether it compares a revision or a version, which differ between sites.</summary>
     public bool ComparesHistory { get; private init; }
 
-    /// <summary>Reads a condition.</summary>
     public static ValidationError? Read(JsonElement json, string path, out ConditionInput condition)
     {
         var reader = new ObjectReader(json);

@@ -23,7 +23,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), maxSize);
     private readonly SemaphoreSlim _writeLock = new(1, 1);
 
-    /// <summary>The file.</summary>
     public string Path => _file.Path;
 
     /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>

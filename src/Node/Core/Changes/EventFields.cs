@@ -43,7 +43,6 @@ internal ref struct EventFields
     /// <summary>That time in milliseconds since 1970.</summary>
     public long Milliseconds { get; set; }
 
-    /// <summary>The revision.</summary>
     public long Revision { get; set; }
 
     /// <summary>Finds the members of a change.</summary>

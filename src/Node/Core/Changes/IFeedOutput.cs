@@ -32,6 +32,5 @@ internal interface IFeedOutput
     /// <returns>Where its data goes; counted in <see cref="Written"/>.</returns>
     IBufferWriter<byte> BeginEvent(long revision);
 
-    /// <summary>Ends the event.</summary>
     void EndEvent();
 }

@@ -17,7 +17,6 @@ internal sealed class Interests
     /// <summary>All readers.</summary>
     public IEnumerable<Subscriber> All => _tables.Values.Prepend(_everyTable).SelectMany(prefixes => prefixes.All);
 
-    /// <summary>Adds a reader.</summary>
     public void Add(Subscriber reader)
     {
         var prefixes = _everyTable;

@@ -30,7 +30,6 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
         "utf-32",
     ];
 
-    /// <summary>The JSON.</summary>
     public JsonElement Json => Document.RootElement;
 
     /// <summary>Reads a request's body.</summary>

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Http;
 /// <summary>Maps error codes to HTTP statuses, and enums to their names in the API.</summary>
 internal static class HttpCodes
 {
-    /// <summary>The status of a problem.</summary>
     public static int StatusOf(ProblemCode code) =>
         code switch
         {

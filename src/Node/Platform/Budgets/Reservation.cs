@@ -28,7 +28,6 @@ internal enum Admission
 /// </param>
 internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposable
 {
-    /// <summary>The pool.</summary>
     public MemoryBudget Pool => pool;
 
     /// <summary>The owner whose share it counts against; null for none.</summary>

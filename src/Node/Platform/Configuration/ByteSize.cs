@@ -23,6 +23,5 @@ public static class ByteSize
         return string.Create(CultureInfo.InvariantCulture, $"{size:0.#} {units[unit]}");
     }
 
-    /// <summary>Reads a size.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out long bytes) => Measures.TryReadSize(text, out bytes);
 }

@@ -94,7 +94,6 @@ public sealed partial class NodeSpace : IAsyncDisposable
         return Current;
     }
 
-    /// <summary>Polls the disk space now.</summary>
     public DiskSpace PollNow()
     {
         PollIfOlder(TimeSpan.Zero);

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The kinds of responses of a replica.</summary>
 internal enum ReplicaResponseKind : byte
 {
     /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>

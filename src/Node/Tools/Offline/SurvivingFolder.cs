@@ -51,7 +51,6 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>Whether a cluster can be recovered from it.</summary>
     public bool IsUsable => Problems.IsEmpty;
 
-    /// <summary>Reads a folder.</summary>
     public static SurvivingFolder Read(string path)
     {
         var found = new SurvivingFolder(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)));

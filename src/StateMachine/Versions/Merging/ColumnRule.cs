@@ -26,7 +26,6 @@ public static class ColumnRules
     /// <summary>The names, in the order of the rules.</summary>
     public static IReadOnlyList<string> Names { get; } = ["newest", "sum", "set", "map"];
 
-    /// <summary>A rule's name.</summary>
     public static string Name(this ColumnRule rule) => Names[(int)rule];
 
     /// <summary>The rule that applies to a value. One of another type is merged as a single value.</summary>

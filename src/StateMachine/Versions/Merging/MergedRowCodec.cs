@@ -80,7 +80,6 @@ internal static class MergedRowCodec
         Write(writer, row.Columns);
     }
 
-    /// <summary>Writes a version vector.</summary>
     public static void Write(ByteWriter writer, VersionVector seen)
     {
         writer.U16(seen.Origins.Length, LimitMessage);
@@ -91,7 +90,6 @@ internal static class MergedRowCodec
         }
     }
 
-    /// <summary>The bytes of a branch.</summary>
     public static byte[] BytesOf(Branch branch)
     {
         var writer = new ByteWriter();
@@ -153,7 +151,6 @@ internal static class MergedRowCodec
         return branches;
     }
 
-    /// <summary>Reads a version vector.</summary>
     public static VersionVector ReadVersionVector(ref SpanReader reader)
     {
         var origins = new (ulong, long)[reader.U16("origin count")];

@@ -124,7 +124,6 @@ internal sealed record SubscriptionDefinition
         return null;
     }
 
-    /// <summary>The name of an operation.</summary>
     public static string NameOf(ChangeOperation operation) =>
         operation switch
         {

@@ -20,7 +20,6 @@ internal readonly record struct Disk(string Node, ulong Id);
 /// <param name="Next">The disks that own it after its move; empty when it is not moving.</param>
 internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners, ImmutableArray<Disk> Next)
 {
-    /// <summary>Whether it is moving.</summary>
     public bool IsMoving => !Next.IsEmpty;
 
     /// <summary>The owners, followed by the new ones among the next owners.</summary>

@@ -48,7 +48,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
             ? TableLayout.Read(row.Value.Span)
             : null;
 
-    /// <summary>Reads the settings.</summary>
     public PlacementSettings ReadSettings()
     {
         using var rows = store.Read();

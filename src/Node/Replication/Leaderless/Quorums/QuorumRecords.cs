@@ -95,7 +95,6 @@ internal sealed class QuorumRecords
         }
     }
 
-    /// <summary>Adds the record of a stand-in.</summary>
     public void AddStandInRecord(ReadOnlyMemory<byte> record)
     {
         MergedRecord = ReplicaRecord.Merge(MergedRecord, record);

@@ -18,7 +18,6 @@ internal static class ReplicaDump
     private const int KeyLengthBytes = sizeof(ushort);
     private const int RecordLengthBytes = sizeof(uint);
 
-    /// <summary>Writes a row.</summary>
     public static void Write(IBufferWriter<byte> target, StoredReplicaRow row)
     {
         BinaryPrimitives.WriteUInt16LittleEndian(target.GetSpan(KeyLengthBytes), (ushort)row.StorageKey.Length);

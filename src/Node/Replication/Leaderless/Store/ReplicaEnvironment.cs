@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed record ReplicaEnvironment
 {
-    /// <summary>The real environment.</summary>
     public static ReplicaEnvironment Real { get; } = new();
 
     /// <summary>

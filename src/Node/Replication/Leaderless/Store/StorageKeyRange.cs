@@ -15,7 +15,6 @@ internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Des
     public static StorageKeyRange Of(long partition) =>
         new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
 
-    /// <summary>Whether it contains a key.</summary>
     public bool Contains(byte[] storageKey) =>
         storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
 
