@@ -1,3 +1,4 @@
+using System.Threading.Channels;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
@@ -32,6 +33,35 @@ public sealed class LateAnswerTests
         }
 
         Assert.Equal(9, cluster.Raft.Term);
+    }
+
+    [Theory]
+    [InlineData("n3", false)]
+    [InlineData("n2", true)]
+    public async Task Late_yes_to_a_pre_vote_is_void_after_an_earlier_rank_has_asked(string rival, bool campaigns)
+    {
+        await using var cluster = await ScriptedCluster.LeadAsync(3, failover: FailoverMode.Automatic);
+        var (elector, term) = (cluster.Core.Elector, cluster.LeaderTerm + 1);
+        var (asked, yes) = (Channel.CreateUnbounded<VoteKind>(), new TaskCompletionSource<bool>());
+        cluster.Peers["n3"].OnVote = request =>
+        {
+            // A request of n1's own election may still be on its way.
+            _ = request.Term >= term && asked.Writer.TryWrite(request.Kind);
+            return yes.Task;
+        };
+
+        // After the leader n2, the order is n3, n1, n2. The contact counts once n1 has seen its leadership end.
+        await cluster.HearOfLeaderAsync(term);
+        elector.Evaluate();
+        cluster.Core.OnReceivingAppend("n2", term);
+        elector.LeaderGone("n2");
+        Assert.Equal(VoteKind.PreVote, await asked.Reader.ReadAsync(Cancellation));
+
+        var preVote = new VoteRequest(VoteKind.PreVote, term, cluster.LastIndex, cluster.LeaderTerm);
+        await elector.RespondAsync(rival, preVote, Cancellation);
+        yes.SetResult(true);
+
+        Assert.Equal(campaigns ? VoteKind.Vote : VoteKind.PreVote, await asked.Reader.ReadAsync(Cancellation));
     }
 
     [Fact]

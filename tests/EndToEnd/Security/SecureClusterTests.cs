@@ -274,6 +274,34 @@ public sealed class SecureClusterTests : IAsyncLifetime
             );
     }
 
+    [Fact, Long]
+    public async Task Node_whose_CA_is_taken_out_loses_its_open_connections()
+    {
+        var (other, trusted) = (Path.Combine(_folder, "other"), Path.Combine(Certificates, "ca.crt"));
+        CertificateFiles.MakeAuthority(other, TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
+        CertificateFiles.MakeNode(other, "n2", [], TimeSpan.FromDays(20), DateTimeOffset.UtcNow);
+        Make(2, secure: true);
+        foreach (var file in (string[])["n2.crt", "n2.key"])
+        {
+            File.Copy(Path.Combine(other, file), Path.Combine(Certificates, file), overwrite: true);
+        }
+
+        var remaining = File.ReadAllText(trusted);
+        File.WriteAllText(trusted, remaining + File.ReadAllText(Path.Combine(other, "ca.crt")));
+        _nodes.ForEach(node => node.Start());
+        using var admin = Client(Admin);
+        await ReadyAsync(admin);
+
+        File.WriteAllText(trusted, remaining);
+
+        await _nodes[0].SaysAsync("closed the connections of CN=n2");
+        await Eventually.HoldsAsync(
+            "n1 has no majority",
+            async () =>
+                !(await admin.GetHealthAsync(_nodes[0].Settings.Http, TestCluster.StartBound, Cancellation)).Ready
+        );
+    }
+
     /// <summary>The Debian package sets a restored node up like this.</summary>
     [Fact, Long]
     public async Task Empty_node_that_joins_itself_waits_and_says_why()

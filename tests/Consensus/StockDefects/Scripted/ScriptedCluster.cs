@@ -29,7 +29,13 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     private readonly RaftCore _core;
     private readonly ApplyLoop _applying;
 
-    private ScriptedCluster(int nodes, int chunkBytes, Action<ScriptedCluster, long>? committed, int batches = 100)
+    private ScriptedCluster(
+        int nodes,
+        int chunkBytes,
+        Action<ScriptedCluster, long>? committed,
+        int batches = 100,
+        FailoverMode failover = FailoverMode.Manual
+    )
     {
         _members = Members.Of(nodes);
         _storage = new SimulatedStorage(new SimulatedDisk(), ConfigurationAt.Initial(_members), Stop);
@@ -39,7 +45,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             Self = _members[0],
             Members = [.. _members],
             ClusterId = 1,
-            Failover = FailoverMode.Manual,
+            Failover = failover,
             ElectionTimeout = TimeSpan.FromMinutes(1),
             HeartbeatInterval = TimeSpan.FromMilliseconds(20),
             MaximumChunkBytes = chunkBytes,
@@ -125,15 +131,17 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     /// <param name="prepare">Tells the others what to do, before anything happens.</param>
     /// <param name="committed">Called with each new commit index of n1.</param>
     /// <param name="batches">The most entries in flight to a near majority.</param>
+    /// <param name="failover">Whether n1 campaigns by itself when its leader is gone.</param>
     public static async Task<ScriptedCluster> LeadAsync(
         int nodes,
         int chunkBytes = 1 << 20,
         Action<ScriptedCluster>? prepare = null,
         Action<ScriptedCluster, long>? committed = null,
-        int batches = 100
+        int batches = 100,
+        FailoverMode failover = FailoverMode.Manual
     )
     {
-        var cluster = new ScriptedCluster(nodes, chunkBytes, committed, batches);
+        var cluster = new ScriptedCluster(nodes, chunkBytes, committed, batches, failover);
         prepare?.Invoke(cluster);
         await cluster._core.StartAsync(() => { }, Cancellation);
         await cluster.StandAsync();

@@ -91,17 +91,16 @@ internal sealed class ScriptedPeer : IPeerLink
     public async ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
         OnAppend is { } script ? await script(request).WaitAsync(token) : Take(request);
 
-    public ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token) =>
-        ValueTask.FromResult(
-            new VoteReply(
-                request.Term,
-                (byte)(
-                    Votes && request.Kind != VoteKind.PreVote
-                        ? PreVoteResult.Accepted
-                        : PreVoteResult.RejectedByFollower
-                )
-            )
-        );
+    /// <summary>Says whether it agrees to a vote or a pre-vote, in place of <see cref="Votes"/>.</summary>
+    public Func<VoteRequest, Task<bool>>? OnVote { get; set; }
+
+    public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
+    {
+        var agrees = OnVote is { } script
+            ? await script(request).WaitAsync(token)
+            : Votes && request.Kind != VoteKind.PreVote;
+        return new VoteReply(request.Term, (byte)(agrees ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower));
+    }
 
     /// <summary>Completes when its connections were made ready.</summary>
     public TaskCompletionSource Prepared { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

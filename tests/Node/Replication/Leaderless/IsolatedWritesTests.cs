@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 
@@ -24,5 +25,32 @@ public sealed class IsolatedWritesTests
         isolated.SaveDropped(table);
 
         Assert.Equal(isSaved, node.LostKeys.Contains("late"));
+    }
+
+    [Fact]
+    public async Task Drop_saves_a_retry_that_was_sent_after_the_last_confirmation()
+    {
+        await using var copies = TestCopies.Start(2);
+        var node = copies[1];
+        var retry = new RequestedWrite { Value = "{}"u8.ToArray(), Retry = RetryInfo.Parse("true; age=3600000") };
+        copies[2].IsAway = true;
+        node.Time.Ahead = TimeSpan.FromMinutes(30);
+        Assert.IsType<RowOutcome.Written>(await node.WriteAsync("retried", retry, new RowOptions(W: 1)));
+        await Eventually.HoldsAsync(
+            "the folder knows",
+            () => node.Node.Local.Open().FindMetadata(MetadataKeys.Isolated).Length > 0
+        );
+
+        // By the clock, this write begins after the retry's first attempt, and before the retry.
+        node.Time.Ahead = TimeSpan.Zero;
+        copies[2].IsAway = false;
+        await Eventually.HoldsAsync(
+            "a majority has a write",
+            async () => await node.PutAsync("confirming", "{}") is RowOutcome.Written
+        );
+        node.Drop();
+
+        await Eventually.HoldsAsync("the table is gone", () => node.Node.Local.Open().Tables.States.IsEmpty);
+        Assert.Contains("retried", node.LostKeys);
     }
 }

@@ -71,6 +71,19 @@ public sealed class RepeatedWriteTests
     }
 
     [Fact]
+    public async Task Write_of_a_page_brings_no_row_back_whose_tombstone_is_gone()
+    {
+        await using var copies = TestCopies.Start(1);
+        var read = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("k", "{}")).Row.Revision;
+        await copies[1].DeleteAsync("k");
+        await copies.ForgetAsync();
+
+        var write = Write(Mine, RetryInfo.Parse($"maybe; revision={read}"));
+
+        Assert.IsType<RowOutcome.RetryRejected>(await copies[1].WriteAsync("k", write));
+    }
+
+    [Fact]
     public async Task Attempt_that_its_client_has_given_up_writes_nothing()
     {
         await using var copies = TestCopies.Start(1);

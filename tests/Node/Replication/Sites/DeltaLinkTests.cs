@@ -63,6 +63,28 @@ public sealed class DeltaLinkTests
         Assert.True(received.Deltas > deltasBefore);
     }
 
+    [Fact]
+    public async Task Large_row_that_comes_back_unchanged_is_not_logged_again()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var received = await ReceivedChanges.StartAsync(eu);
+        await ShareAsync(Definition, eu, us);
+        await PartAsync(eu, us);
+        await us.SetAsync("k", Row(0));
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
+        await eu.SeesAsync("k", Row(0));
+        var logged = new ConcurrentQueue<int>();
+        us.Consensus.Proposing = transaction => logged.Enqueue(transaction.Length);
+
+        // A link that resumes also requests the rows that its own site has written.
+        await us.WriteAsync("PUT", "/v1/sites/eu", received.Urls);
+        await MeetAsync(eu, us);
+
+        Assert.InRange(received.LargeRows, 1, int.MaxValue);
+        Assert.InRange(logged.Max(), 1, Row(0).Length / 2);
+    }
+
     [Fact, Long]
     public async Task Transaction_whose_deltas_expand_beyond_a_chunk_arrives_whole()
     {
