@@ -286,7 +286,7 @@ internal sealed partial class PeerConnection(
         // Log each reason once, unless it is transient: the other node is starting or stopping.
         if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
         {
-            Log.Refused(logger, to.Id, to.Peer.ToString(), rejection);
+            Log.Refused(logger, to.Id, to.Peer.ToString(), "rejects this node", rejection);
             _lastRejection = rejection;
         }
 
@@ -334,7 +334,7 @@ internal sealed partial class PeerConnection(
         var reason = ExclusionMessages.LeaderLacksWrites(identity.NodeId, to.Id);
         if (reason != _lastRejection)
         {
-            Log.Refused(logger, to.Id, to.Peer.ToString(), reason);
+            Log.Refused(logger, to.Id, to.Peer.ToString(), "gets no entries from this node", reason);
             _lastRejection = reason;
         }
 
@@ -345,7 +345,7 @@ internal sealed partial class PeerConnection(
 
     private static partial class Log
     {
-        [LoggerMessage(1101, LogLevel.Warning, "{Peer} at {Address} rejects this node: {Reason}")]
-        public static partial void Refused(ILogger logger, string peer, string address, string reason);
+        [LoggerMessage(1101, LogLevel.Warning, "{Peer} at {Address} {Refusal}: {Reason}")]
+        public static partial void Refused(ILogger logger, string peer, string address, string refusal, string reason);
     }
 }

@@ -56,7 +56,10 @@ internal static class SitePut
         tableToJoin = null;
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() != 1)
         {
-            return new ValidationError("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
+            return new ValidationError(
+                "",
+                "is {\"urls\":[\"http://host:port\"]} for another site, {\"own\":true} or {\"join\":\"TABLE\"}"
+            );
         }
 
         var reader = new ObjectReader(json);

@@ -86,6 +86,20 @@ public sealed class ReplicaBackupTests : IDisposable
         Assert.Equal(["damaged", "later"], ReplicaDump.Read(file.Path).Select(row => KeyOf(row.StorageKey)));
     }
 
+    [Theory]
+    [InlineData("08")]
+    [InlineData("0800" + "0000000000000001" + "0200")]
+    [InlineData("0800" + "0000000000000001" + "02000000" + "09")]
+    [InlineData("0800" + "0000000000000001" + "FFFFFF7F")]
+    [InlineData("0800" + "0000000000000001" + "FFFFFFFF")]
+    public void File_that_ends_within_a_row_is_rejected(string hex)
+    {
+        var path = _folder.Sub("rows");
+        File.WriteAllBytes(path, Convert.FromHexString(hex));
+
+        Assert.Throws<EndOfStreamException>(() => ReplicaDump.Read(path).ToList());
+    }
+
     [Fact]
     public async Task A_low_disk_streams_the_rows_of_others_and_makes_no_large_file()
     {

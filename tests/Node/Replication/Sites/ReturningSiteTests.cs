@@ -110,6 +110,14 @@ public sealed class ReturningSiteTests
         Assert.Equal(code, (await eu.SendAsync("PUT", $"/v1/sites/{name}", body)).Code);
     }
 
+    [Fact]
+    public async Task Error_for_a_body_of_another_shape_offers_join()
+    {
+        await using var eu = await StartAsync("eu");
+        var rejected = await eu.SendAsync("PUT", "/v1/sites/eu", """{"own":true,"urls":[]}""");
+        Assert.Contains("\"join\"", rejected.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+    }
+
     [Fact, Long]
     public async Task Set_back_site_does_not_replace_the_write_that_it_lost()
     {

@@ -33,13 +33,25 @@ internal static class ReplicaDump
     public static IEnumerable<StoredReplicaRow> Read(string path)
     {
         using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, FileBufferBytes);
-        var length = new byte[RecordLengthBytes];
-        while (TryReadKeyLength(source, length))
+        var fileLength = source.Length;
+        while (source.Position < fileLength)
         {
-            var storageKey = ReadBytes(source, BinaryPrimitives.ReadUInt16LittleEndian(length));
-            source.ReadExactly(length);
-            var record = ReadBytes(source, BinaryPrimitives.ReadInt32LittleEndian(length));
+            var storageKey = ReadBytes(BinaryPrimitives.ReadUInt16LittleEndian(ReadBytes(KeyLengthBytes)));
+            var record = ReadBytes(BinaryPrimitives.ReadUInt32LittleEndian(ReadBytes(RecordLengthBytes)));
             yield return new StoredReplicaRow(storageKey, record);
+        }
+
+        byte[] ReadBytes(long length)
+        {
+            // A damaged length must not cause a huge allocation.
+            if (length > Math.Min(fileLength - source.Position, Array.MaxLength))
+            {
+                throw new EndOfStreamException($"{path} ends within a row");
+            }
+
+            var bytes = new byte[length];
+            source.ReadExactly(bytes);
+            return bytes;
         }
     }
 
@@ -115,16 +127,4 @@ internal static class ReplicaDump
         placed.TryGetValue(StorageKeys.TableOf(storageKey), out var table)
             ? Partitions.StorageKeyOf(table, storageKey.AsSpan(StorageKeys.PrefixLength))
             : storageKey;
-
-    /// <summary>Reads a key's length into the start of a buffer; false at the end of the file.</summary>
-    private static bool TryReadKeyLength(FileStream source, byte[] buffer) =>
-        source.ReadAtLeast(buffer.AsSpan(0, KeyLengthBytes), KeyLengthBytes, throwOnEndOfStream: false)
-        == KeyLengthBytes;
-
-    private static byte[] ReadBytes(Stream source, int length)
-    {
-        var bytes = new byte[length];
-        source.ReadExactly(bytes);
-        return bytes;
-    }
 }
