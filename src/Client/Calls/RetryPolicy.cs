@@ -22,6 +22,10 @@ internal enum Verdict
 /// Decides from an attempt's result whether to return, retry or fail. It does no I/O; <see cref="Dispatcher"/> acts on
 /// the decision.
 /// </summary>
+/// <remarks>
+/// A response's <c>Problem</c> is the error that a node has sent, or null. Its <c>Failure</c> is the same but never
+/// null: without such an error, as from a proxy, it has only the status.
+/// </remarks>
 internal static class RetryPolicy
 {
     /// <summary>
@@ -33,6 +37,9 @@ internal static class RetryPolicy
     internal const string HeldCode = "held";
 
     internal const string UniqueCode = "unique-violation";
+
+    /// <summary>The error code of a device's upload that neither repeats nor follows its last one.</summary>
+    private const string OutOfStepCode = "out-of-step";
 
     /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
@@ -50,8 +57,8 @@ internal static class RetryPolicy
             (Attempt.Lost, _) => Verdict.Retry,
             (Attempt.Responded response, _) when IsResult(response) => Verdict.Done,
             (Attempt.Responded response, CallKind.Read) => AfterRead(response),
-            // Too few replicas of a table without a leader had the write in time. Such a table stores no idempotency
-            // keys, so a retry would be a new write.
+            // A table without a leader had too few replicas for the write in time, or has rejected a retry as unsafe.
+            // It stores no outcomes for a retry to look up. Marking one (Idempotency-Repeat) only keeps it harmless.
             (Attempt.Responded { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
             // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
             // this site.
@@ -122,11 +129,12 @@ internal static class RetryPolicy
                 is "conflict"
                     or "lease-full"
                     or HeldCode
-                    or "out-of-step"
+                    or OutOfStepCode
                     or UniqueCode,
             HttpStatusCode.NotFound when problem?.Code is "absent" or "lease-absent" => true,
 
-            // Another client may have dropped the table after the first attempt, unless this call is that drop.
+            // An earlier attempt may have written the table before another client dropped it. Only if this call is
+            // itself a drop does that make no difference: the table is gone either way.
             HttpStatusCode.NotFound when problem?.Code is "table-absent" => IsTableDrop(call),
             var status => (int)status is >= 200 and < 300,
         };

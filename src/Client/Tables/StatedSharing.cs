@@ -3,12 +3,19 @@ using System.Text.Json.Nodes;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Adds <c>sites</c> to a conditional definition of a shared table. A node would otherwise have to guess from the rest
-/// of the definition whether the caller means to end the sharing.
+/// Keeps a table shared when a caller replaces its definition with one that does not mention <c>sites</c>, as a service
+/// does that knows nothing of the sharing.
 /// </summary>
+/// <remarks>
+/// It is needed only if the write is conditional: it names the definition's revision in <c>If-Match</c>. A node takes
+/// such a write for the end of the sharing if it changes nothing else. So the client states the sites itself.
+/// </remarks>
 internal static class StatedSharing
 {
-    /// <summary>Gives a definition the table's sites, rule and homes, and the merge rules of its columns.</summary>
+    /// <summary>
+    /// Gives a definition the stored <c>sites</c>, <c>conflicts</c> and <c>home</c>, and each column's <c>merge</c>.
+    /// They replace what the caller has written there, and one that the stored definition lacks is removed.
+    /// </summary>
     /// <param name="stored">The table's definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>, from <see cref="DefinitionMerge.Read"/>.</param>
     internal static void Inherit(JsonObject stored, JsonObject requested)
@@ -23,7 +30,7 @@ internal static class StatedSharing
         }
     }
 
-    /// <summary>Adds to a result what a node reports when it keeps the sharing.</summary>
+    /// <summary>Adds the notes that the node would have sent, had it kept the sharing by itself.</summary>
     internal static DefineResult.Defined Report(DefineResult.Defined defined) =>
         defined with
         {

@@ -8,11 +8,14 @@ internal static class LongResponse
     /// <summary>The JSON writer requests this much space at a time, and a buffer that lacks it would double.</summary>
     private const int Spare = 4096;
 
+    /// <summary>The buffer starts no larger than this, whatever the estimate. It grows if the response does.</summary>
+    private const int MaxInitialCapacity = 64 << 20;
+
     /// <summary>
     /// Ends a response of an estimated length. The memory is reserved in the budget before it is allocated.
     /// </summary>
     public static ValueTask EndAsync(Call call, Action<Utf8JsonWriter> write, long length) =>
         call.ReserveResponseOrReject(length) is { } rejection
             ? call.RejectAsync(rejection)
-            : call.EndJsonAsync(write, (int)Math.Min(length + Spare, 64 << 20));
+            : call.EndJsonAsync(write, (int)Math.Min(length + Spare, MaxInitialCapacity));
 }

@@ -76,7 +76,8 @@ internal static partial class IncomingChanges
             return false;
         }
 
-        // Origins that this site has folded add nothing, although the other site still has them.
+        // The other site may still list origins that this one has folded into the table's vector (Forgotten). They
+        // would look new, so they are taken out first.
         incoming = EndedOrigins.WithoutFolded(
             incoming,
             stored.Versions.Seen,

@@ -12,6 +12,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequests requests, LinkStatus status)
 {
+    /// <summary>A transfer requests page 2 while it applies page 1, so only request 3 proves any progress.</summary>
+    private const int RequestsThatProveProgress = 3;
+
     /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
     private TableTransfer? _transfer;
 
@@ -67,8 +70,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
         {
             status.NoteCopying(transfer.Table);
 
-            // The transfer requests page 2 while it applies page 1. So only request 3 proves that a page was applied.
-            if (++requested >= 3)
+            if (++requested >= RequestsThatProveProgress)
             {
                 // What had stalled the link earlier has ended, and a long copy must not look stalled.
                 status.ReportFault(problem);

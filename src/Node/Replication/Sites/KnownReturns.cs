@@ -5,9 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The latest <see cref="OriginReturn"/>s of all sites, in the row <c>$returns</c> of <c>$sites</c>. They travel ahead
-/// of the rows: a link stores those in a page's head before it applies the page. So whoever has a stamp that claims a
-/// run's writes can tell that run, whichever way the stamp came, and whatever was removed or restored since.
+/// The latest <see cref="OriginReturn"/>s of all sites, in the row <c>$returns</c> of <c>$sites</c>. Heads carry the
+/// list, and a link stores it before it applies the page. So a site that has a write from after a return also has that
+/// return, even if both came through a third site. It can then show the return to a run whose writes are stranded.
 /// </summary>
 /// <param name="All">Oldest first.</param>
 /// <param name="Revision">The row's revision; 0 if there is none.</param>
@@ -16,10 +16,10 @@ internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revis
     /// <summary>How many returns to one origin are kept.</summary>
     public const int MaxPerOrigin = 64;
 
-    /// <summary>Only origins that have ended long ago can fill the list.</summary>
+    /// <summary>The limit for all origins together. Only origins that have long ended can fill it.</summary>
     private const int MaxCount = 16 * MaxPerOrigin;
 
-    /// <summary>It is no valid site name.</summary>
+    /// <summary>The row's key, which is no valid site name.</summary>
     private static ReadOnlySpan<byte> Key => "$returns"u8;
 
     public static KnownReturns Read(IRowReader rows) =>
@@ -33,7 +33,10 @@ internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revis
             ? Parse(row)
             : null;
 
-    /// <summary>Adds returns. All sites drop the same ones, so none comes back as news.</summary>
+    /// <summary>
+    /// Adds returns, and drops the oldest beyond the limits. All sites sort them alike, and so drop the same ones.
+    /// Otherwise a dropped one would keep coming back from another site.
+    /// </summary>
     public KnownReturns With(IEnumerable<OriginReturn> returns)
     {
         var ofEachOrigin = InOrder(All.Union(returns))
@@ -47,7 +50,9 @@ internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revis
                 .ThenBy(static one => one.Before.Revision);
     }
 
-    /// <summary>Whether returns to the same origin from before this one may have been dropped.</summary>
+    /// <summary>
+    /// Whether a return is the oldest in a full list of its origin, so that earlier ones may have been dropped.
+    /// </summary>
     public bool MayLackEarlier(OriginReturn one) =>
         All.Where(other => other.Origin == one.Origin).ToList() is { Count: MaxPerOrigin } same && same[0] == one;
 

@@ -71,7 +71,10 @@ internal sealed class LinkCursor(TimeProvider time)
 
     public void NoteContact(PageHead head) => _echoUntil ??= head.Revision;
 
-    /// <summary>Requests whole rows until it has passed this page, and at least the page's first revision.</summary>
+    /// <summary>
+    /// Called when a page with deltas has failed. Whole rows are then requested up to its end, and for at least one
+    /// revision.
+    /// </summary>
     public void AvoidDeltasIn(PageHead head) => _wholeRowsUntil = (head.Site.Id, Math.Max(head.Next, Next + 1));
 
     /// <summary>Deltas are not requested again for a page that has failed.</summary>

@@ -4,13 +4,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// A position in a site's history, as links store and send it. <see cref="Timelines"/> judges it, as it does those of
-/// clients. The time decides only where timelines can't: a site below state version 7 has none, and a leader that goes
-/// back with its memory stays on the same one.
+/// Identifies one transaction in a site's history, as links store and send it. After a rollback the same revision comes
+/// again, but on another timeline. The time tells the two apart where timelines can't: a site below state version 7 has
+/// none, and a leader that is rolled back together with its memory stays on the same one.
 /// </summary>
 /// <param name="Revision">A transaction's revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>
-/// <param name="Timeline">The id of its timeline; null for none. Each write of a link stores it.</param>
+/// <param name="Timeline">
+/// The id of its timeline; null for none. Its JSON name is short, because each write of a link stores it.
+/// </param>
 internal sealed record LinkPosition(long Revision, long Time, [property: JsonPropertyName("on")] ulong? Timeline = null)
 {
     /// <summary>The position without its time.</summary>
@@ -44,14 +46,20 @@ internal sealed record LinkPosition(long Revision, long Time, [property: JsonPro
     /// Whether a site has reported two transactions under one revision, and so was rolled back. A missing position
     /// proves nothing.
     /// </summary>
-    public static bool Differ(LinkPosition? one, LinkPosition? other) =>
-        one is not null
-        && one.Revision == other?.Revision
-        && (one.Time != other.Time || (one.Timeline ?? other.Timeline) != (other.Timeline ?? one.Timeline));
+    public static bool Differ(LinkPosition? one, LinkPosition? other)
+    {
+        if (one is null || other is null || one.Revision != other.Revision)
+        {
+            return false;
+        }
+
+        var haveBothTimelines = one.Timeline is not null && other.Timeline is not null;
+        return one.Time != other.Time || (haveBothTimelines && one.Timeline != other.Timeline);
+    }
 
     /// <summary>
-    /// Whether this site has given out the position, and no longer has it. Timelines show that even for a compacted
-    /// revision. The rows must be caught up.
+    /// Whether this site's history lacks a position that it once gave out. Timelines show that even for a compacted
+    /// revision. The caller must first have applied all that is committed.
     /// </summary>
     public bool IsLostIn(IRowReader rows) =>
         rows.Timelines.Judge(OnTimeline) is PositionVerdict.Lost or PositionVerdict.Ahead

@@ -6,14 +6,17 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// A start after which a site returned to its usual origin. Its stamps from then on claim every earlier write of that
-/// origin, so the site has vouched that it made none after <paramref name="Before"/>.
+/// Records that a site has started, caught up, and returned from its <see cref="SpareOrigin"/> to its usual one. A
+/// stamp supersedes all earlier writes of its origin. So if another copy of the site's disks has writes after
+/// <paramref name="Before"/> that no other site has received, a merge would discard them: they are stranded.
 /// </summary>
 /// <remarks>
-/// Example: site A writes the revisions 91 to 100 while it is cut off, and dies. It starts on a snapshot of revision
-/// 90, finds nothing later at B, and returns to its origin. If its newer disk starts again, a merge would take 91 to
-/// 100 for replaced. B shows it the return from 90, which is in its history, and which it has not made itself.
+/// Example: site A writes the revisions 91 to 100 while it is cut off, and dies. A second run of A starts on a snapshot
+/// of revision 90, finds nothing later at B, and returns to the usual origin. B stores that return, with 90 as
+/// <c>Before</c>. Later the disks with revision 100 start again, and get the return from B. They have revision 90, but
+/// did not make that return, so the writes 91 to 100 are stranded.
 /// </remarks>
+/// <param name="Origin">The usual origin.</param>
 /// <param name="Before">The site's last position before that start. Its time is 0 if it was compacted.</param>
 /// <param name="Time">When it returned, in microseconds since 1970.</param>
 internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time)
@@ -21,9 +24,11 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
     /// <summary>The return that a site makes if it leaves its spare origin now; null without timelines.</summary>
     public static OriginReturn? Of(IRowReader rows, OwnSite self)
     {
-        // A job of the leader may have written before the switch, so the start is where that timeline begins.
-        var started = rows.Timelines.Listed.LastOrDefault(timeline => timeline.First <= self.SpareSince + 1);
-        var (timeline, revision) = rows.Timelines.At(started.First - 1);
+        // SpareSince is the last revision before the switch to the spare origin. A job of the same leader may have
+        // written earlier, so the start lies where the timeline of the switch begins.
+        var switchRevision = self.SpareSince + 1;
+        var firstAfterStart = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= switchRevision).First;
+        var (timeline, revision) = rows.Timelines.At(firstAfterStart - 1);
         if (timeline == 0)
         {
             return null;
@@ -33,16 +38,21 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
         return new OriginReturn(self.UsualOrigin ?? self.Id, before, rows.Position.Time);
     }
 
-    /// <summary>Whether this return of another run has claimed writes that only this run has.</summary>
+    /// <summary>
+    /// Whether this return, which another run of this site has made, strands writes of the present run. If so,
+    /// <see cref="SiteRollbackDetector"/> suspends the links, so that an operator can save those rows.
+    /// </summary>
     /// <param name="rows">This site's rows, caught up.</param>
     /// <param name="definitions">Finds tables.</param>
     /// <param name="confirmed">The last revision that all other sites are known to have from this run.</param>
     /// <param name="mayHideEarlier">
-    /// Whether earlier returns are no longer listed. The other run may then have left this history anywhere.
+    /// Whether <see cref="KnownReturns"/> may have dropped earlier returns. One of those may have started from any
+    /// revision of this run.
     /// </param>
     public bool StrandsWrites(IRowReader rows, Definitions definitions, long confirmed, bool mayHideEarlier)
     {
-        if (rows.Timelines.At(Before.Revision) == Before.OnTimeline)
+        var hasStartedFromThisHistory = rows.Timelines.At(Before.Revision) == Before.OnTimeline;
+        if (hasStartedFromThisHistory)
         {
             return HasWritesAfter(rows, definitions, Math.Max(Before.Revision, confirmed), Before.Time);
         }
@@ -51,10 +61,12 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
             && HasWritesAfter(rows, definitions, confirmed, LinkPosition.Of(rows, confirmed)?.Time ?? 0);
     }
 
-    /// <summary>
-    /// Reads the rows, because the history may be compacted. A record that was rewritten for another reason can still
-    /// name an earlier write of the origin.
-    /// </summary>
+    /// <summary>Whether any shared row has a write that <see cref="Origin"/> made after a revision.</summary>
+    /// <remarks>
+    /// It reads the rows, because the log may be compacted. A record that changed after the revision, as by a merge,
+    /// still lists the origin's earlier writes. The record as of that revision rules those out, and where that is
+    /// compacted, <paramref name="time"/> does: the time of that revision or an earlier one.
+    /// </remarks>
     private bool HasWritesAfter(IRowReader rows, Definitions definitions, long revision, long time)
     {
         var isRetained = revision >= Math.Max(1, rows.OldestRevision);
@@ -64,9 +76,9 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
             var records = rows.Range(SystemTables.Versions, SharedRows.KeysOf(table.Name), rows.Position.Revision);
             foreach (var record in records.Where(record => record.Revision > revision))
             {
-                var later = SeenIn(record).Where(write => write.Origin == origin && write.Time >= time);
-                var earlier = isRetained ? rows.Get(SystemTables.Versions, record.Key.Span, revision) : null;
-                if (!SeenIn(earlier).Covers(later))
+                var candidates = SeenIn(record).Where(write => write.Origin == origin && write.Time >= time);
+                var before = isRetained ? rows.Get(SystemTables.Versions, record.Key.Span, revision) : null;
+                if (!SeenIn(before).Covers(candidates))
                 {
                     return true;
                 }

@@ -56,8 +56,8 @@ internal sealed record OwnSite(
     public long? SetBackTime { get; init; }
 
     /// <summary>
-    /// When this cluster took its name, in microseconds since 1970; null without
-    /// <c>--skip-replaced-events</c>. Earlier writes under that name are those of a lost cluster, and no events here.
+    /// When this cluster took its name, in microseconds since 1970; null without <c>--skip-replaced-events</c>. Earlier
+    /// writes under that name are those of a lost cluster that this one replaces, and cause no events here.
     /// </summary>
     public long? NamedTime { get; init; }
 

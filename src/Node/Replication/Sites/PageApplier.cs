@@ -54,9 +54,10 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
 
-        // Whether the link has passed revisions that did real work at the other site. head.Moved is false if this
-        // page's revisions only store the positions of that site's own links.
+        // A client's session may be waiting for the stored position to pass this page.
         var isAwaitedBySession = head.IsAwaited;
+
+        // head.Moved is false if this page's revisions only store the positions of the other site's own links.
         var hasPassedWrites = cursor.HasPassedWrites || head.Moved || isAwaitedBySession;
         var isPositionDue = isAwaitedBySession || IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
@@ -66,7 +67,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            // Third sites are told the mark from before the link fell idle, so that its idle pages give them no work.
+            // This site relays its position to third sites. While the link is idle, that stays the mark from before.
+            // Otherwise each stored position would make the next site store one, in an endless circle.
             var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
             await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }
@@ -143,15 +145,18 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // A session here may wait for a third site's position. And a restarted node of the other site searches only so
-        // many revisions for its last shared write, so its tokens may name any revision before those.
+        // Sessions wait for stored positions, including the relayed ones of third sites. And a restarted node of the
+        // other site may put an idle revision into its tokens, if more than MaxSkipped follow its last shared write.
         var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
         var isBeyondSearch = head.Next - site.Position > SharedRevision.MaxSkipped;
         var helpsSessions = hasNewThirdSitePositions || isBeyondSearch;
         return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
     }
 
-    /// <summary>A head's third sites count only once the link has reached the head's own revision.</summary>
+    /// <summary>
+    /// The relayed positions to store with a page. Those in its head are as of the other site's newest revision, so
+    /// they count only if the page reaches that.
+    /// </summary>
     private static ImmutableArray<SitePosition>? RelayedAfter(SiteRow site, PageHead head) =>
         head.Next > head.Revision ? head.Relayed : site.Relayed;
 }

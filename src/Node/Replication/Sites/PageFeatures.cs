@@ -2,8 +2,13 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// What a site can do, by the newest page format that it accepts. Code that has an older way asks here, and does not
-/// compare the numbers of <see cref="PageFormats"/>.
+/// compare the numbers of <see cref="PageFormats"/>. Most of the names are terms of the glossary.
 /// </summary>
+/// <remarks>
+/// <c>CopiesApart</c> is <see cref="SiteRow.IsCopiedApart"/>, and <c>Sessions</c> lets tokens hold at other sites.
+/// <c>HomeRetries</c> and <c>SenderHeader</c> let a home recognize the retry of a forwarded write. A site without
+/// <c>SafeRollbacks</c> gets a warning from <see cref="SiteWarnings"/>.
+/// </remarks>
 internal readonly struct PageFeatures
 {
     private readonly int _format;

@@ -4,17 +4,24 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Finds the revision that a session must wait for at other sites: the last one that they may need. The newest would
-/// not do, because a link stores no position for revisions that only store positions themselves.
+/// Finds the revision of this site that a session token names for other sites: that of the last shared change. A read
+/// at another site waits until the link there has stored that position.
 /// </summary>
+/// <remarks>
+/// Example: revision 100 writes a shared row, and 101 only stores a link's position. No link stores a new position just
+/// for 101, so a token with 101 would keep its reader waiting. It names 100.
+/// </remarks>
 internal sealed class SharedRevision(IStateMachine store)
 {
-    /// <summary>How far a start looks back. A link's stored position is never further behind for long.</summary>
+    /// <summary>
+    /// How many revisions the search after a start goes back at most. <see cref="PageApplier"/> stores a position that
+    /// is further behind, so that a token from a search which has given up is reached too.
+    /// </summary>
     public const int MaxSkipped = 1000;
 
-    private volatile Found? _beforeOpening;
+    private volatile Search? _lastSearch;
 
-    /// <summary>That revision, for a session that has seen one which this node has applied.</summary>
+    /// <summary>The revision for a session that has seen <paramref name="revision"/>, which is applied here.</summary>
     public long UpTo(long revision)
     {
         var known = store.SiteRevisions;
@@ -23,12 +30,14 @@ internal sealed class SharedRevision(IStateMachine store)
             return Math.Min(revision, known.Shared);
         }
 
-        if (_beforeOpening is not { } found || found.Opened != known.Opened)
+        // The store knows of no shared change since it was opened, so search the log before that, once for each
+        // opening.
+        if (_lastSearch is not { } search || search.Opened != known.Opened)
         {
-            _beforeOpening = found = new Found(known.Opened, SkipPositions(known.Opened));
+            _lastSearch = search = new Search(known.Opened, SkipBackOverPositions(known.Opened));
         }
 
-        return Math.Min(revision, found.Revision);
+        return Math.Min(revision, search.Revision);
     }
 
     private static bool OnlyStoresPositions(IRowReader rows, long revision)
@@ -45,7 +54,7 @@ internal sealed class SharedRevision(IStateMachine store)
         return onlyPositions;
     }
 
-    private long SkipPositions(long revision)
+    private long SkipBackOverPositions(long revision)
     {
         using var rows = store.Read();
         var oldest = Math.Max(Math.Max(1, rows.OldestRevision), revision - MaxSkipped);
@@ -57,5 +66,6 @@ internal sealed class SharedRevision(IStateMachine store)
         return revision;
     }
 
-    private sealed record Found(long Opened, long Revision);
+    /// <summary>The revision at which the store was opened, and the one that the search from there has found.</summary>
+    private sealed record Search(long Opened, long Revision);
 }

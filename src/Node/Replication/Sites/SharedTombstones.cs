@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
-/// row. The same sweep folds the <see cref="EndedOrigins"/> of rows, under the same conditions.
+/// row. Under the same conditions, the sweep folds a row's <see cref="EndedOrigins"/>: it moves them from the row's
+/// version vector to the table's, so that rows don't grow with each origin that a site has ever used.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
 /// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and
@@ -95,6 +96,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 // of that site's log: it stamps no later write before it. The same holds for this site's own log.
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
+
+                // This site needs the merge rules that fold, and every site the page format for folded records.
                 var folds =
                     PageFeatures.Of(self?.MergeRulesVersion).FoldedOrigins
                     && PageFeatures.Of(PageFormats.OfAll(rows, table.Definition.Sites)).FoldedOrigins;
@@ -155,8 +158,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     }
 
     /// <summary>
-    /// The origins of a row that have ended at all sites. They are taken from the record that all have confirmed,
-    /// because the newest one of a busy row never is.
+    /// The ended origins of a row that may be folded. They must have ended in a record that all sites have confirmed.
+    /// The newest record of a busy row never is, so the one as of the confirmed revision is used.
     /// </summary>
     private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, Horizon horizon)
     {
@@ -176,6 +179,6 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// <param name="CompleteBefore">
     /// The time, in microseconds since 1970, before which all their writes are here.
     /// </param>
-    /// <param name="Folds">Whether all its sites make up for folded origins.</param>
+    /// <param name="Folds">Whether all its sites can merge records that lack their folded origins.</param>
     private readonly record struct Horizon(long ConfirmedByAll, long CompleteBefore, bool Folds);
 }

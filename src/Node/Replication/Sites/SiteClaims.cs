@@ -22,9 +22,10 @@ internal enum ClaimVerdict
 /// the cluster at the addresses that an operator has registered.
 /// </summary>
 /// <remarks>
-/// Each start begins a timeline, and a site's requests carry its newest position. If the link has not met that timeline
-/// yet, this node asks the registered addresses whether they have the position. While none responds, the claim counts,
-/// because a link that is cut in one direction must not stop the other.
+/// A site's requests carry a claim: its newest position. Each start begins a new timeline, so a copy's claim is on one
+/// that the site lacks. For a timeline that the link has not met, this node starts an inquiry: it asks the registered
+/// addresses whether they have the position. The claim is pending for a moment, and then accepted unless one has denied
+/// it, because a link that is cut in one direction must not stop the other.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="client">Sends requests to other sites.</param>
@@ -33,12 +34,15 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
 {
     private const int MaxInquiries = 64;
 
-    /// <summary>It is shorter than the time for which a write waits at its home.</summary>
+    /// <summary>How long a claim stays pending: shorter than the time for which a write waits at its home.</summary>
     private static readonly TimeSpan _maxPending = TimeSpan.FromSeconds(1.5);
 
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>A copy may take the site's place, and an unreachable site may return.</summary>
+    /// <summary>
+    /// An inquiry that has not confirmed the site is repeated after this time, because a copy may take the site's
+    /// place, and an unreachable site may return.
+    /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _warningPeriod = TimeSpan.FromMinutes(1);
@@ -77,7 +81,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
         {
             var now = local.Time.GetTimestamp();
             var inquiry = FindOrAdd(site, claim.Timeline, now);
-            inquiry.ClaimedAt = now;
+            inquiry.LastClaimedAt = now;
             var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= _repeatAfter;
             if (isDue && inquiry.IsSite != true)
             {
@@ -90,7 +94,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
                 return ClaimVerdict.Copy;
             }
 
-            return inquiry.HasEnded || local.Time.GetElapsedTime(inquiry.FirstAt) >= _maxPending
+            return inquiry.HasEnded || local.Time.GetElapsedTime(inquiry.FirstClaimedAt) >= _maxPending
                 ? ClaimVerdict.Accepted
                 : ClaimVerdict.Pending;
         }
@@ -104,7 +108,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
             return _inquiries.Exists(inquiry =>
                 inquiry.IsSite == false
                 && inquiry.IsAbout(site)
-                && local.Time.GetElapsedTime(inquiry.ClaimedAt) < _warningPeriod
+                && local.Time.GetElapsedTime(inquiry.LastClaimedAt) < _warningPeriod
             );
         }
     }
@@ -118,7 +122,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
 
         if (_inquiries.Count == MaxInquiries)
         {
-            _ = _inquiries.Remove(_inquiries.MinBy(static inquiry => inquiry.ClaimedAt)!);
+            _ = _inquiries.Remove(_inquiries.MinBy(static inquiry => inquiry.LastClaimedAt)!);
         }
 
         _inquiries.Add(new Inquiry(site.Name, site.Urls, timeline, now));
@@ -135,7 +139,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
 
         lock (_lock)
         {
-            // A copy stays one while the site is down.
+            // Without any response, the earlier verdict stays.
             inquiry.IsSite = isSite ?? inquiry.IsSite;
             inquiry.HasEnded = true;
         }
@@ -152,7 +156,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
                 self = OwnSite.Read(rows)!;
             }
 
-            // Without a wait, the node confirms that it is caught up. The head names the transaction before the page.
+            // Request the page after the claimed revision: Before, in its head, is then that site's own position at it.
+            // With wait=0s, the node first confirms that it is caught up.
             var query = string.Create(CultureInfo.InvariantCulture, $"from={claim.Revision + 1}&wait=0s");
             using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
             var head = (await client.GetPageAsync(self, name, url, query, default, _timeout, body, stop)).Head;
@@ -168,19 +173,19 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
     }
 
     /// <summary>What the addresses of a site have said about one timeline. Its times are monotonic.</summary>
-    private sealed class Inquiry(string name, ImmutableArray<Uri> urls, ulong timeline, long firstAt)
+    private sealed class Inquiry(string name, ImmutableArray<Uri> urls, ulong timeline, long firstClaimedAt)
     {
         public ulong Timeline => timeline;
 
-        public long FirstAt => firstAt;
+        public long FirstClaimedAt => firstClaimedAt;
 
-        public long ClaimedAt { get; set; }
+        public long LastClaimedAt { get; set; }
 
         public long? AskedAt { get; set; }
 
         public bool HasEnded { get; set; }
 
-        /// <summary>Null until an address has responded.</summary>
+        /// <summary>Whether the addresses have the claimed position; null until one has responded.</summary>
         public bool? IsSite { get; set; }
 
         public bool IsAbout(SiteRow site) => site.Name == name && site.Urls.SequenceEqual(urls);

@@ -83,13 +83,10 @@ internal sealed partial class SitePageBuilder
         }
 
         var head = Head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
-        // An interrupted transaction may have its shared rows in a later chunk.
-        return PageOf(
-            head with
-            {
-                IsAwaited = PageFeatures.Of(Format).Sessions && (_hasSharedChange || HasMoreChunks),
-            }
-        );
+
+        // A session at the site may wait for this page if it has a shared change, or may have one in a later chunk.
+        var isAwaited = PageFeatures.Of(Format).Sessions && (_hasSharedChange || HasMoreChunks);
+        return PageOf(head with { IsAwaited = isAwaited });
     }
 
     /// <summary>

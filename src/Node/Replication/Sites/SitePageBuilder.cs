@@ -17,6 +17,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <c>SitePageBuilder.Changes.cs</c> selects what to send of it. <see cref="TablePageReader"/> reads a table at one
 /// revision, for an initial copy or a comparison.
 /// </summary>
+/// <remarks>
+/// Three of <see cref="PageFormats"/> meet here. The requester's (<see cref="Format"/>) decides what is left out of a
+/// record. This site's own (<c>Head.Site.Format</c>) decides which expiries it replicates at all. The page's
+/// (<see cref="RequiredFormat"/>) tells the requester whether it can read the page.
+/// </remarks>
 internal sealed partial class SitePageBuilder
 {
     /// <summary>The usual length of a page's changes.</summary>
@@ -36,7 +41,10 @@ internal sealed partial class SitePageBuilder
     private readonly Dictionary<string, Table> _tables;
 
     private readonly ArrayBufferWriter<byte> _changes = new();
+
+    /// <summary>The caller's read view. <see cref="ReadRest"/> replaces it with a new one for each chunk.</summary>
     private IRowReader _rows;
+
     private long _bytesRead;
     private int _changeCount;
 
@@ -77,19 +85,22 @@ internal sealed partial class SitePageBuilder
     /// <summary>The length of the buffered changes.</summary>
     public int Length => _changes.WrittenCount;
 
-    /// <summary>
-    /// The newest of <see cref="PageFormats"/> that the requesting site accepts. The second adds deadlines and merged
-    /// rows with branches, and the third adds clients' leases.
-    /// </summary>
+    /// <summary>The newest format that the requesting site accepts.</summary>
     public byte Format { get; init; } = PageFormats.First;
 
-    /// <summary>The oldest of <see cref="PageFormats"/> that can hold the page's changes.</summary>
+    /// <summary>
+    /// The format with which the page is marked: the first, or the second once it has a merged row with branches. All
+    /// else that later formats add is only sent to a site that accepts it, and so needs no mark.
+    /// </summary>
     public byte RequiredFormat { get; private set; } = PageFormats.First;
 
     /// <summary>Whether a page of the log may have a <see cref="RecordDelta"/> in place of a record.</summary>
     public bool SendsDeltas { get; init; }
 
-    /// <summary>Whether a page of the log also has the records that came from the requesting site.</summary>
+    /// <summary>
+    /// Whether a page of the log also has the records that came from the requesting site. That site asks for this echo
+    /// after a break, in case it has lost them in a rollback.
+    /// </summary>
     public bool SendsEcho { get; init; }
 
     /// <summary>
@@ -108,6 +119,8 @@ internal sealed partial class SitePageBuilder
             .Where(static table => !table.Definition.Sites.IsEmpty);
 
     /// <summary>Reads a page with a <see cref="TablePageReader"/>.</summary>
+    /// <param name="after">The bookmark at which the previous page ended; empty for the first.</param>
+    /// <param name="withLost">Whether the table's lost versions follow its rows. A comparison needs none.</param>
     /// <returns>Null when the table is not shared with the site.</returns>
     public SitePage? ReadTablePage(string name, long revision, byte[] after, bool withLost = true) =>
         _tables.TryGetValue(name, out var table)
@@ -150,6 +163,7 @@ internal sealed partial class SitePageBuilder
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = pulled.Round,
             Compared = pulled.Compared,
+            // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
             // These two tell the requester why a table is missing from Tables.
             SharedWithOthersOnly =
@@ -245,10 +259,10 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     public SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
     {
-        // Here it is this site's own format that counts, not the requester's. Lease is 0 for a row without one.
+        // Lease is 0 for a row without one.
         var self = Head.Site;
-        var replicates = PageFeatures.Of(self.Format);
-        if (row is not { Lease: > 0 } || !replicates.Deadlines)
+        var ownFeatures = PageFeatures.Of(self.Format);
+        if (row is not { Lease: > 0 } || !ownFeatures.Deadlines)
         {
             return record;
         }
@@ -263,12 +277,13 @@ internal sealed partial class SitePageBuilder
         var expiries = record.Expiries;
         if (lease.Implicit)
         {
-            // The server has created the lease, as for a put with a TTL.
+            // The lease came with a put with a TTL, so its deadline belongs to that one write.
             var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: Head.Clock);
             expiries = expiries.With(record.Versions.Newest!.Stamp, deadline);
         }
-        else if (replicates.ClientLeases)
+        else if (ownFeatures.ClientLeases)
         {
+            // A client's lease ends the whole row, so every write that is a part of a merged row gets its expiry.
             var endOfClientLease = ExpiryLeases.OfClientLease(self.Name, row.Lease, lease);
             expiries = expiries.WithRow(record.Versions, endOfClientLease);
         }

@@ -7,9 +7,14 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// How far this node has the changes of other sites, as of one revision. It goes by the links' stored positions, which
-/// are in the same entries as the rows, so any node can tell.
+/// Tells whether this node has all that a client's session has seen at other sites, as of one revision. It goes by the
+/// links' stored positions, which are in the same entries as the rows, so any node can tell.
 /// </summary>
+/// <remarks>
+/// Example: a client writes at site B, and gets a session token with revision 120 of B. Its read at A waits until the
+/// link to B has stored the position 120, or the link to C has relayed it: C had revision 120 of B when it sent a page
+/// that A has applied. A token names a site by its lineage (its first id), whose upper half is a hash of its name.
+/// </remarks>
 internal sealed class SiteProgress
 {
     private readonly Link[] _links;
@@ -42,7 +47,10 @@ internal sealed class SiteProgress
 
     public IEnumerable<string> SharedTables => _shared.Keys;
 
-    /// <summary>How far a site's pages pass on the changes of third sites; null if its tables have none.</summary>
+    /// <summary>
+    /// On the responding site: its positions in the logs of third sites, for <see cref="PageHead.Relayed"/>; null if
+    /// the tables have no third site.
+    /// </summary>
     /// <param name="requester">The site that reads the pages.</param>
     /// <param name="rows">The responding site's rows.</param>
     /// <param name="tables">The tables that it shares with the requester.</param>
@@ -59,7 +67,7 @@ internal sealed class SiteProgress
             var common = tables.Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
             if (common.Count > 0)
             {
-                // A link's position says nothing of a table that it does not follow.
+                // A link's position says nothing of a table that it does not follow, so 0 is reported then.
                 var mark = common.TrueForAll(new Link(site).Follows) ? site.IdleSince ?? site.Mark : null;
                 relayed.Add(new SitePosition(site.Lineage, site.Id, mark?.Revision ?? 0, mark?.Time ?? 0));
             }
@@ -75,23 +83,24 @@ internal sealed class SiteProgress
 
     /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
     /// <param name="seen">The session's positions.</param>
-    /// <param name="table">A shared table. For any other name only the sites' definitions of tables count.</param>
+    /// <param name="table">
+    /// The table of the request. If it is shared, only its own sites count, and only the links that follow it. For any
+    /// other name all sites count, because one of them may have just shared such a table.
+    /// </param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
         var shared = _shared.GetValueOrDefault(table);
         foreach (var position in seen)
         {
-            if (
-                NameOf(position.Lineage) is { } name
-                && shared?.Definition.Sites.Contains(name) != false
-                && !Has(position, shared)
-            )
+            if (NameOf(position.Lineage) is { } name && Counts(name) && !HasArrived(position, shared))
             {
                 return name;
             }
         }
 
         return null;
+
+        bool Counts(string site) => shared is null || shared.Definition.Sites.Contains(site);
     }
 
     private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
@@ -100,7 +109,7 @@ internal sealed class SiteProgress
     private string? NameOfNewLink(ulong lineage) =>
         Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
 
-    private bool Has(in SitePosition seen, Table? table)
+    private bool HasArrived(in SitePosition seen, Table? table)
     {
         foreach (var link in _links)
         {
@@ -116,6 +125,7 @@ internal sealed class SiteProgress
         return false;
     }
 
+    /// <summary>What the row about another site says of the link to it.</summary>
     private sealed class Link(SiteRow site)
     {
         private readonly HashSet<ulong> _copiedBases = [.. site.Copied.Select(static copy => copy.LocalBase)];

@@ -7,7 +7,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Detects that this site was rolled back: another site has transactions from it that it no longer has itself.
+/// Detects from a page's head that this site's history has split. Either it was rolled back: another site has
+/// transactions from it that it no longer has itself. Or another run of it has gone on without its writes, which are
+/// then stranded (<see cref="OriginReturn"/>).
 /// </summary>
 /// <remarks>
 /// Example: site B has applied the changes of A up to revision 100, and then the disks of A are rolled back to revision
@@ -62,8 +64,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     }
 
     /// <summary>
-    /// Stores the returns that are news. Each is judged only then, so that an operator's <c>raftctl site name</c>
-    /// settles it.
+    /// Stores the returns in a head that are new here. If one strands writes, the site also takes a new id and suspends
+    /// its links. A stored return is never judged again, so the links stay up once an operator has resumed them.
     /// </summary>
     /// <returns>Whether one of them has stranded writes of this site.</returns>
     private async Task<bool> SuspendIfStrandedAsync(
@@ -78,6 +80,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             return false;
         }
 
+        // This run has stored its own returns. So a new one with this site's name is from another run.
         var ofOtherRuns = news.FindAll(one => SiteNames.AreOfOneSite(one.Origin, self.Id));
 #if CHAOS
         ofOtherRuns = Mutant.Is(SiteMutants.OverlookStrandedWrites) ? [] : ofOtherRuns;
@@ -109,7 +112,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     {
         using var rows = local.Store.Read();
 
-        // A site that had not heard of the other run may have confirmed this run's writes, and replaced them later.
+        // Only a write that all sites have confirmed is safe. A single site may have confirmed it before it heard of
+        // the other run, and have replaced it since.
         var confirmed = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
         return ofOtherRuns.Exists(one =>
             one.StrandsWrites(rows, local.Definitions, confirmed, mayHideEarlier: known.MayLackEarlier(one))

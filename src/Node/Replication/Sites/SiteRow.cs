@@ -45,13 +45,15 @@ internal sealed record SiteRow(
     public LinkPosition? Mark { get; init; }
 
     /// <summary>
-    /// The last <see cref="Mark"/> before the link passed only revisions that store positions; null while it has passed
-    /// none since. Third sites are told this one, or a ring of idle sites would keep storing each other's positions.
+    /// The <see cref="Mark"/> from before the link fell idle; null unless it is. An idle link passes only revisions
+    /// that store positions. This is relayed to third sites in place of the mark, or a ring of idle sites would keep
+    /// storing each other's positions.
     /// </summary>
     public LinkPosition? IdleSince { get; init; }
 
     /// <summary>
-    /// How far the changes of third sites have come here through it, for the tables in <c>Copied</c>; null for none.
+    /// Its positions in the logs of third sites. Their changes up to there have come here in its pages, for the tables
+    /// in <c>Copied</c>. Null for none.
     /// </summary>
     public ImmutableArray<SitePosition>? Relayed { get; init; }
 

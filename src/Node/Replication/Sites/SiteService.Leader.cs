@@ -112,7 +112,7 @@ internal sealed partial class SiteService
         // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
         await _homes.UnblockAndTakeOverAsync(leadershipEnded);
         await _origin.ReleaseAsync(leadershipEnded);
-        await _origin.ShowDecisionAsync(leadershipEnded);
+        await _origin.ShowChoiceAsync(leadershipEnded);
         Warnings.LogNew();
     }
 

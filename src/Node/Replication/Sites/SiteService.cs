@@ -99,8 +99,7 @@ internal sealed partial class SiteService : IAsyncDisposable
             // Make the leader check the identity now, instead of at its next poll.
             Wake();
 
-            // Decided completes once a leader has chosen between the usual origin and a spare one.
-            await Task.WhenAll(_identity.Assigned, _origin.Decided)
+            await Task.WhenAll(_identity.Assigned, _origin.WritesMayPass)
                 .WaitAsync(cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -109,8 +108,8 @@ internal sealed partial class SiteService : IAsyncDisposable
     }
 
     /// <summary>
-    /// The position by which a home tells this cluster from a copy of its disks. The two differ only from the first
-    /// write after a start on, which chooses the origin.
+    /// The claim for a request to another site (<see cref="SiteClaims"/>). A copy of this cluster's disks has the same
+    /// position until the first write after the start, which chooses the origin. So this waits briefly for that write.
     /// </summary>
     public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
     {

@@ -17,10 +17,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
 /// </para>
 /// <para>
-/// The leader calls <see cref="AcquireAsync"/> and <see cref="ReleaseAsync"/> at each poll. On every node, writes wait
-/// until <see cref="IsSafe"/> is true. They also wait a moment for the other sites, so with working links no row gets
-/// the spare origin, and a home has its lost writes back before it decides.
+/// The origin in use is stored in the site's own row (<see cref="OwnSite"/>). At each poll the leader calls
+/// <see cref="AcquireAsync"/>, <see cref="ReleaseAsync"/> and <see cref="ShowChoiceAsync"/>, in that order. Writes wait
+/// for <see cref="IsSafe"/> on every node, which passes through these states once after its start:
 /// </para>
+/// <list type="number">
+/// <item>Unknown. Once the node sees that only it has restarted, or that a leader has chosen, it goes to 3.</item>
+/// <item>As the first leader, it has switched to a spare origin, and waits a moment for the other sites. So with
+/// working links no row gets that origin, and a home has its lost writes back before it writes.</item>
+/// <item><see cref="WritesMayPass"/>, under whichever origin the row names.</item>
+/// </list>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
@@ -30,26 +36,29 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
 
-    private readonly TaskCompletionSource _decided = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _writesMayPass = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The cluster's clock and the applied revision when this node started.
     private readonly long _startTime = local.Now;
     private readonly long _startRevision = local.Store.Applied.Revision;
 
     /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
-    private long? _acquiredAt;
+    private long? _switchedAt;
 
-    /// <summary>The term of a leader that was alive after this node's start. No restart lies within a term.</summary>
+    /// <summary>
+    /// A term whose leader this node has seen alive since its start, so that the cluster has not restarted in or after
+    /// it; the maximum while none is known.
+    /// </summary>
     private long _liveTerm = long.MaxValue;
 
-    /// <summary>The last term in which this node has led, and has shown its decision.</summary>
-    private long _shownTerm;
+    /// <summary>The last term in which <see cref="ShowChoiceAsync"/> has rewritten the row.</summary>
+    private long _choiceShownInTerm;
 
-    /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
-    public Task Decided => _decided.Task;
+    /// <summary>Completes in the last of the three states.</summary>
+    public Task WritesMayPass => _writesMayPass.Task;
 
     /// <summary>Whether writes are waiting for the first responses of the other sites.</summary>
-    public bool IsWaitingForSites => _acquiredAt is not null && !Decided.IsCompleted;
+    public bool IsWaitingForSites => _switchedAt is not null && !WritesMayPass.IsCompleted;
 
     /// <summary>
     /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
@@ -60,30 +69,30 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
     public bool IsSafe()
     {
-        if (Decided.IsCompleted || !IsSupported)
+        if (WritesMayPass.IsCompleted || !IsSupported)
         {
             return true;
         }
 
         using var rows = local.Store.Read();
 
-        // A leader decides in AcquireAsync. A follower knows that one has, once it sees a write from after its own
-        // start. LedTerm is 0 on a node that does not lead.
+        // A leader changes its state in AcquireAsync. LedTerm is 0 on a node that does not lead.
         var isLeader = local.Consensus.LedTerm != 0;
         if (!isLeader && HasClusterContinued(rows))
         {
-            _ = _decided.TrySetResult();
+            _ = _writesMayPass.TrySetResult();
             return true;
         }
 
-        // The decision is still open, so writes must wait, unless this cluster shares nothing.
+        // Writes must wait, unless this cluster shares nothing.
         var isNoSite = rows.SizeOf(SystemTables.Sites).Rows == 0;
         return isNoSite;
     }
 
     /// <summary>
-    /// Waits for a live leader. In an idle cluster no write follows this node's start, so only that leader's decision
-    /// tells a rolling restart from a complete one. That is worth its cost only if a wrong guess blocks the homes.
+    /// Runs once at the start, and waits for a live leader. An idle cluster writes nothing by which this node could
+    /// tell a rolling restart from a complete one. So each leader writes once (<see cref="ShowChoiceAsync"/>), and this
+    /// node looks for that write. That is worth its cost only if a needless spare origin would block the homes.
     /// </summary>
     public async Task FindLiveLeaderAsync(CancellationToken stop)
     {
@@ -94,32 +103,31 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// Rewrites the site's row once in each term, for <see cref="FindLiveLeaderAsync"/> on the followers. The leader
-    /// must have called <see cref="AcquireAsync"/>.
+    /// Rewrites the site's row unchanged, once in each term, to show that this leader has chosen its origin.
     /// </summary>
-    public async Task ShowDecisionAsync(CancellationToken stop)
+    public async Task ShowChoiceAsync(CancellationToken stop)
     {
         var term = local.Consensus.LedTerm;
-        if (blocksHomes && IsSupported && term != _shownTerm && FindRewrite() is { } rewrite)
+        if (blocksHomes && IsSupported && term != _choiceShownInTerm && FindRewrite() is { } rewrite)
         {
             await local.WriteOriginAsync(rewrite, stop);
-            _shownTerm = term;
+            _choiceShownInTerm = term;
         }
     }
 
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
     public async Task AcquireAsync(CancellationToken stop)
     {
-        if (Decided.IsCompleted)
+        if (WritesMayPass.IsCompleted)
         {
             return;
         }
 
-        if (_acquiredAt is { } acquiredAt)
+        if (_switchedAt is { } switchedAt)
         {
-            if (local.Time.GetElapsedTime(acquiredAt) >= _maxWait)
+            if (local.Time.GetElapsedTime(switchedAt) >= _maxWait)
             {
-                _ = _decided.TrySetResult();
+                _ = _writesMayPass.TrySetResult();
             }
 
             return;
@@ -138,30 +146,31 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
                 }
 
                 await local.WriteOriginAsync(acquisition, stop);
-                _acquiredAt = local.Time.GetTimestamp();
+                _switchedAt = local.Time.GetTimestamp();
                 return;
             }
         }
 
-        _ = _decided.TrySetResult();
+        _ = _writesMayPass.TrySetResult();
     }
 
     /// <summary>
-    /// Returns to the usual origin once this site has all that the others have. Lets writes pass once no link is still
-    /// on its way there.
+    /// Returns to the usual origin once this site has all that the others have. It also lets the waiting writes pass
+    /// once every link has either caught up or failed.
     /// </summary>
     public async Task ReleaseAsync(CancellationToken stop)
     {
-        // The links are looked at first, so that one which catches up in between does not end the wait too early.
-        var hasTriedAll = IsWaitingForSites && HasTriedAllSites();
+        // Checked before the release. A link that caught up between the two would otherwise let writes pass under a
+        // spare origin that is about to end.
+        var endsWait = IsWaitingForSites && HasEachLinkCaughtUpOrFailed();
         if (FindRelease() is { } release)
         {
             await local.WriteOriginAsync(release, stop);
         }
 
-        if (hasTriedAll)
+        if (endsWait)
         {
-            _ = _decided.TrySetResult();
+            _ = _writesMayPass.TrySetResult();
         }
     }
 
@@ -171,7 +180,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return OwnSite.Read(rows)?.ToConditionalWrite(rows);
     }
 
-    private bool HasTriedAllSites()
+    private bool HasEachLinkCaughtUpOrFailed()
     {
         using var rows = local.Store.Read();
         return SiteRow
@@ -203,12 +212,17 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
         var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
         var release = (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
+
+        // A return is recorded with the release, so that a run with newer disks can learn of it (see OriginReturn).
         return !mayHaveDroppedSite && OriginReturn.Of(rows, self) is { } made
             ? KnownReturns.Read(rows).With([made]).AddTo(release)
             : release;
     }
 
-    /// <summary>Blocking and unblocking a home also write the definition, but leave its edition as it is.</summary>
+    /// <summary>
+    /// Whether a table's sites or sharing may have changed after a revision. Blocking and unblocking its homes
+    /// (<c>Sharing.IsHeld</c>) also write the definition, and don't count.
+    /// </summary>
     private bool WasRedefinedAfter(IRowReader rows, Table table, long revision)
     {
         if (table.Revision <= revision)
@@ -234,8 +248,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         );
 
     /// <summary>
-    /// The transaction that switches to a new spare origin. Null if there is no other site, or if another leader has
-    /// already decided, as when only this node has restarted.
+    /// The transaction that switches to a new spare origin. Null if there is no other site, or if only this node has
+    /// restarted.
     /// </summary>
     private Transaction? FindAcquisition()
     {
@@ -270,26 +284,30 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
 
-    /// <summary>Whether a leader has decided since this node started, or one that was still alive then.</summary>
-    /// <remarks>
-    /// Any write of another leader shows that. This leader's own jobs may write before it decides, so of its timeline
-    /// only the site's row counts. The time is checked too, because a starting node applies entries from before.
-    /// </remarks>
+    /// <summary>Whether some leader has already chosen the origin for the time since this node's start.</summary>
     private bool HasClusterContinued(IRowReader rows)
     {
-        var revision = rows.Position.Revision;
-        var ofOwnRow = rows.Get(SystemTables.Sites, OwnSite.Key, revision)?.Revision ?? 0;
-        var decidedOn = rows.Timelines.Listed.LastOrDefault(timeline => timeline.First <= ofOwnRow);
-        if (decidedOn.Id != 0 && decidedOn.Term >= Volatile.Read(ref _liveTerm))
-        {
-            return true;
-        }
-
-        if (rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm)
-        {
-            revision = Math.Max(last.First - 1, ofOwnRow);
-        }
-
-        return revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
+        var ownRowRevision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
+        return IsRowOfLiveTerm(rows, ownRowRevision) || IsAfterStart(rows, LastWriteAfterChoice(rows, ownRowRevision));
     }
+
+    /// <summary>A leader that was alive after this node's start has written the row, so its choice holds.</summary>
+    private bool IsRowOfLiveTerm(IRowReader rows, long revision)
+    {
+        var timeline = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= revision);
+        return timeline.Id != 0 && timeline.Term >= Volatile.Read(ref _liveTerm);
+    }
+
+    /// <summary>
+    /// The last revision that counts as proof of a choice. Any write of another leader does. But this leader's jobs may
+    /// write before it chooses, so of its own timeline only the site's row counts.
+    /// </summary>
+    private long LastWriteAfterChoice(IRowReader rows, long ownRowRevision) =>
+        rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm
+            ? Math.Max(last.First - 1, ownRowRevision)
+            : rows.Position.Revision;
+
+    /// <summary>The revision alone is not enough, because a starting node still applies entries from before.</summary>
+    private bool IsAfterStart(IRowReader rows, long revision) =>
+        revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
 }

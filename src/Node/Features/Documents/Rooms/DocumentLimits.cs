@@ -13,7 +13,7 @@ internal static class DocumentLimits
     public const int Update = 3 << 20;
 
     /// <summary>
-    /// The maximum bytes of an editor's complete state. A document whose rows are within their limit has no longer one.
+    /// The maximum bytes of an editor's complete state. The state of a document within <see cref="Rows"/> fits.
     /// </summary>
     public const int State = (int)Rows;
 

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a newer layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests
 /// need no leader. Thread-safe.
 /// </summary>
-/// <remarks>A table is identified by the revision that created it.</remarks>
 /// <param name="node">This node's name.</param>
 /// <param name="rows">The layouts and settings in this node's Raft log.</param>
 /// <param name="local">Opens this node's replica, whose disk stores layouts too.</param>

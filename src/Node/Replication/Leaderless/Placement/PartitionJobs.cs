@@ -21,17 +21,19 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 {
     private const int MaxConcurrentJobs = 4;
 
+    /// <summary>
+    /// The limit for jobs with an owner behind a long link. They mostly wait, and the <see cref="PageWindow"/> limits
+    /// their memory. It is below the number of moves that the leader starts at once, so that the link still has work
+    /// while the leader commits the finished ones.
+    /// </summary>
+    private const int MaxDistantJobs = MoveLimits.Maximum * 5 / 8;
+
     /// <summary>A failed job is started again at most this often, however fast the other node polls.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _permits = new(MaxConcurrentJobs);
-
-    /// <summary>
-    /// A job with a distant owner mostly waits, and the <see cref="PageWindow"/> limits its memory. Some moves are held
-    /// back, so that the link has work while the leader commits the finished ones and starts the next.
-    /// </summary>
-    private readonly SemaphoreSlim _distantPermits = new(MoveLimits.Maximum * 5 / 8);
+    private readonly SemaphoreSlim _distantPermits = new(MaxDistantJobs);
     private readonly Lock _gate = new();
 
     /// <summary>The latest job of each kind for each partition.</summary>

@@ -103,7 +103,6 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
-        // A table's id is the revision that created it.
         var layout = services.Layouts.Of(table.Created);
 
         // An owner runs a comparison as a background job, and keeps its result. The random ticket makes it start a new

@@ -52,7 +52,9 @@ internal sealed partial class ReplicaQueue
 
     private readonly TimeProvider _time;
 
-    /// <summary>Sends delayed requests, after <see cref="_linger"/>, <see cref="_backoff"/> or a gap.</summary>
+    /// <summary>
+    /// Sends requests after <see cref="_linger"/>, <see cref="_backoff"/> or <see cref="DelayBehindFrames"/>.
+    /// </summary>
     private readonly ITimer _sendTimer;
 
     /// <summary>Notifies the waiters if a frame is still in flight after <see cref="_lateAfter"/>.</summary>
@@ -200,6 +202,7 @@ internal sealed partial class ReplicaQueue
             return null;
         }
 
+        // Zero means now. Null means that the end of a frame in flight calls this again, so no timer is needed.
         var delay = _isDue ? DelayBehindFrames() : (IsDown ? _backoff : _linger);
         if (delay is { Ticks: > 0 } time && !_isSendTimerSet)
         {
@@ -229,7 +232,9 @@ internal sealed partial class ReplicaQueue
         return batch;
     }
 
-    /// <summary>How long a frame that is due must wait; null for until one ends. Called under the lock.</summary>
+    /// <summary>
+    /// How long a due frame must wait behind those in flight; null for until one of them ends. Called under the lock.
+    /// </summary>
     private TimeSpan? DelayBehindFrames()
     {
         if (_inFlight.Count == 0)

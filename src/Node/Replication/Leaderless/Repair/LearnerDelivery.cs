@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Sends a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
 /// while it was unreachable may have the only copy of an acknowledged write.
 /// </summary>
-/// <remarks>A table's id is <c>table.Created</c>, the revision that created it.</remarks>
 internal sealed class LearnerDelivery(LeaderlessServices services)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>

@@ -3,9 +3,10 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Limits the pages that are being compared with one node. A page takes two round trips, so many must overlap to fill
-/// a long link. The window widens while pages take little longer than that, and narrows when they queue for the link or
-/// a disk. So their memory follows what the link carries, whatever the size of the rows. Thread-safe.
+/// Limits how many pages are being compared with one node at once, as TCP's congestion window does. A page takes two
+/// round trips, so many must overlap to fill a long link. The limit (the width) rises by one for each page that ends in
+/// time, and falls by one for each that has queued for the link or a disk. So the pages' memory follows what the link
+/// carries, whatever the size of the rows. Thread-safe.
 /// </summary>
 /// <param name="roundTrip">Returns the duration of the quickest recent call to the node.</param>
 /// <param name="time">Measures the pages.</param>
@@ -17,15 +18,18 @@ internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
     /// <summary>The greatest width.</summary>
     public const int MaxPages = 48;
 
+    /// <summary>A page that takes this many round trips counts as having queued.</summary>
     private const int QueuedAfterRoundTrips = 4;
 
     private readonly Lock _gate = new();
+
+    // Completes when the next page ends; null while nothing waits for that.
     private TaskCompletionSource? _freed;
     private int _width;
-    private int _pages;
+    private int _pagesInFlight;
 
-    // The shortest since the window was last empty. On a full link, even the quickest recent call has queued.
-    private TimeSpan _roundTrip;
+    // Since the window was last empty. The current one would not do: on a full link, every recent call has queued.
+    private TimeSpan _shortestRoundTrip;
 
     /// <summary>Whether a single comparison should have several pages in flight.</summary>
     public bool IsLinkLong => Pacing.IsLong(roundTrip());
@@ -40,11 +44,13 @@ internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
             var current = roundTrip();
             lock (_gate)
             {
-                _width = _pages == 0 ? MinPages : _width;
-                _roundTrip = _pages == 0 || current < _roundTrip ? current : _roundTrip;
-                if (_pages < _width)
+                // An empty window starts over, because the link may have changed.
+                var isEmpty = _pagesInFlight == 0;
+                _width = isEmpty ? MinPages : _width;
+                _shortestRoundTrip = isEmpty || current < _shortestRoundTrip ? current : _shortestRoundTrip;
+                if (_pagesInFlight < _width)
                 {
-                    _pages++;
+                    _pagesInFlight++;
                     return time.GetTimestamp();
                 }
 
@@ -60,9 +66,9 @@ internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
     {
         lock (_gate)
         {
-            var hasQueued = time.GetElapsedTime(beganAt) >= _roundTrip * QueuedAfterRoundTrips;
+            var hasQueued = time.GetElapsedTime(beganAt) >= _shortestRoundTrip * QueuedAfterRoundTrips;
             _width = Math.Clamp(_width + (hasQueued ? -1 : 1), MinPages, MaxPages);
-            _pages--;
+            _pagesInFlight--;
             Interlocked.Exchange(ref _freed, null)?.SetResult();
         }
     }

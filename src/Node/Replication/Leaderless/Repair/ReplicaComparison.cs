@@ -63,7 +63,9 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         {
             while (ranges.Count + pages.Count > 0)
             {
-                if (ranges.Count == 0 || (pages.TryPeek(out var oldest) && (oldest.IsCompleted || !_window.IsLinkLong)))
+                // Each turn collects the oldest page, or starts another. Only a long link starts one while others run.
+                var isOldestDue = pages.TryPeek(out var oldest) && (oldest.IsCompleted || !_window.IsLinkLong);
+                if (ranges.Count == 0 || isOldestDue)
                 {
                     if (await pages.Dequeue() is not { } page)
                     {
@@ -152,8 +154,11 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
-    /// <param name="ranges">On a long link, this gets the rest of the range before the call returns.</param>
-    /// <param name="beganAt">What the window has returned.</param>
+    /// <param name="ranges">
+    /// The caller's queue. On a long link, the range after this page is added to it before the first await, so that the
+    /// caller can start the next page at once.
+    /// </param>
+    /// <param name="beganAt">The result of <see cref="PageWindow.BeginAsync"/>.</param>
     /// <param name="stop">Cancels the comparison.</param>
     /// <returns>Null if the comparison has to stop.</returns>
     private async Task<ComparedPage?> ComparePageAsync(
@@ -192,7 +197,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
             }
 
-            // Only the other node knows where its further pages begin.
+            // The rest may be many pages on the other node, as when this replica is empty. To overlap those on a long
+            // link, ask where they end. With no request or no response, the rest stays one range.
             var rest = range.After(covered.Range);
             var splitting = RequestAsync(
                 isLinkLong && FetchesUnknownRows && !rest.IsEmpty ? [ReplicaPage.ToSplitRequest(rest)] : [],

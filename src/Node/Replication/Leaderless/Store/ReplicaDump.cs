@@ -100,7 +100,6 @@ internal static class ReplicaDump
     {
         var batch = new List<ReplicaWrite>();
         var bytes = 0L;
-        // A table's id is the revision that created it.
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (storageKey, record) in Read(path))
         {

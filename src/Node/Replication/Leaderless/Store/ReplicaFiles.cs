@@ -41,7 +41,10 @@ internal sealed class ReplicaFiles : IAsyncDisposable
 
     public long LastIndex => _log.LastIndex;
 
-    /// <summary>Opens the files, and returns what <paramref name="start"/> makes of them.</summary>
+    /// <summary>
+    /// Opens the files, replays the log, and calls <paramref name="start"/>, which builds the replica on them. If any
+    /// of that fails, the files are closed again.
+    /// </summary>
     /// <param name="failed">Called if the files fail later. A failure during the start is thrown instead.</param>
     public static T Open<T>(
         string folder,

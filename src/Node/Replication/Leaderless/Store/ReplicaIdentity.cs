@@ -90,8 +90,8 @@ internal sealed class ReplicaIdentity(
 #endif
 
     /// <summary>
-    /// Makes the folder a node's own. A copy of another node's continues as a new disk, because two replicas with one
-    /// origin would take each other's writes for their own.
+    /// Stores the node's name in the folder. If it had another node's name, the folder is a copy, and continues as a
+    /// new disk. Two replicas with one origin would otherwise take each other's writes for their own.
     /// </summary>
     public void Claim(string node)
     {

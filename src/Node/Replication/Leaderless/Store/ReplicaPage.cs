@@ -75,7 +75,10 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
             : ReplicaResponse.WithRecord(RowHashes.Write(page.Rows, isComplete));
     }
 
-    /// <summary>Builds the request for the ends of another replica's pages in an ascending range.</summary>
+    /// <summary>
+    /// Builds the request that asks another replica where its pages of an ascending range end. A comparison on a long
+    /// link can then fetch several of them at once.
+    /// </summary>
     public static ReplicaRequest ToSplitRequest(StorageKeyRange range) =>
         new(ReplicaRequestKind.Split, StorageKey: range.From, Argument: 0, Record: range.To);
 
@@ -89,8 +92,8 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     }
 
     /// <summary>
-    /// Cuts a range as that response says. What follows the listed pages comes first, so that it is cut in turn while
-    /// they are fetched.
+    /// Cuts a range into the pages that such a response lists, and the remainder after them. The remainder comes first,
+    /// so that the request to split it travels while those pages are fetched.
     /// </summary>
     public static List<StorageKeyRange> Split(StorageKeyRange range, ReplicaResponse response)
     {
