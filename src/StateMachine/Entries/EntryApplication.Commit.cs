@@ -28,10 +28,10 @@ internal sealed partial class EntryApplication
             _indexed.Maintain(overlay, cleared?.Table);
         }
 
-        // 2. If the transaction asks for it, raise the floor (the oldest readable revision), and jump ahead to a
-        // higher revision number. Such a jump creates a revision even if no row changes.
+        // 2. A compaction raises the floor (the oldest readable revision). It may also jump ahead to a higher revision
+        // number, as a restore does so that no number is used twice. A jump creates a revision even if no row changes.
         _rows.RaiseFloor(overlay.Floor);
-        var hasRevision = overlay.Raises;
+        var hasRevision = overlay.JumpsAhead;
         if (hasRevision)
         {
             position = position with { Revision = overlay.Revision - 1 };
@@ -39,7 +39,8 @@ internal sealed partial class EntryApplication
             _changes.MarkRaised();
         }
 
-        // 3. Write the rows and the range removal. The first change begins the revision.
+        // 3. Write the rows, the caches of system tables, and the range removal. The first change begins the revision.
+        Invariant.Holds(overlay.Revision == position.Revision + 1, "rows and the change log get the same revision");
         foreach (var row in overlay.Changes)
         {
             BeginRevisionOnce(position, ref hasRevision);
@@ -94,10 +95,13 @@ internal sealed partial class EntryApplication
         if (_shared.Any && !isStamped)
         {
             LocalWrites.StampAll(overlay, _shared);
+
+            // A range is removed at once only from a table that is not shared, so that ends no sharing.
             cleared ??= EndSharing(position, overlay);
         }
 
-        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them.
+        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them. Merged
+        // changes renew leases too, and without shared rows the list is empty.
         RowExpiry.RenewRecords(overlay, _shared);
     }
 

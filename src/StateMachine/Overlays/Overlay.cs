@@ -64,7 +64,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>
     /// Whether <see cref="Raise"/> has jumped ahead, so that <see cref="Revision"/> is created even if no row changes.
     /// </summary>
-    public bool Raises { get; private set; }
+    public bool JumpsAhead { get; private set; }
 
     /// <summary>The records of subscriptions that are replaced, in order; null for none.</summary>
     public List<(string Name, ProgressPart Part, ProgressRecord? Record)>? Progress { get; set; }
@@ -259,7 +259,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             Revision = revision - 1,
         };
         Floor = revision;
-        Raises = true;
+        JumpsAhead = true;
         return Floor;
     }
 

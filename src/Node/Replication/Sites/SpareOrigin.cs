@@ -21,35 +21,27 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <see cref="AcquireAsync"/>, <see cref="ReleaseAsync"/> and <see cref="ShowChoiceAsync"/>, in that order. Writes wait
 /// for <see cref="IsSafe"/> on every node, which passes through these states once after its start:
 /// </para>
-/// <list type="number">
-/// <item>Unknown. Once the node sees that only it has restarted, or that a leader has chosen, it goes to 3.</item>
-/// <item>As the first leader, it has switched to a spare origin, and waits a moment for the other sites. So with
-/// working links no row gets that origin, and a home has its lost writes back before it writes.</item>
-/// <item><see cref="WritesMayPass"/>, under whichever origin the row names.</item>
-/// </list>
+/// <code>
+/// undecided  Writes wait. This ends when the node finds that a leader has chosen the origin (RestartEvidence), or
+///            when it leads and chooses one itself.
+/// switched   Only on a leader that has chosen a spare origin. Writes wait a moment for the other sites. So with
+///            working links no row gets that origin, and a home has its lost writes back before it writes.
+/// decided    WritesMayPass, under whichever origin the row names.
+/// </code>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-/// <param name="blocksHomes">Whether a home writes only once it has caught up, however long that takes.</param>
+/// <param name="blocksHomes">The option <c>--strict-homes</c>: a home writes only once it has caught up.</param>
 internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf, bool blocksHomes)
 {
     /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
 
     private readonly TaskCompletionSource _writesMayPass = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    // The cluster's clock and the applied revision when this node started.
-    private readonly long _startTime = local.Now;
-    private readonly long _startRevision = local.Store.Applied.Revision;
+    private readonly RestartEvidence _restart = new(local);
 
     /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
     private long? _switchedAt;
-
-    /// <summary>
-    /// A term whose leader this node has seen alive since its start, so that the cluster has not restarted in or after
-    /// it; the maximum while none is known.
-    /// </summary>
-    private long _liveTerm = long.MaxValue;
 
     /// <summary>The last term in which <see cref="ShowChoiceAsync"/> has rewritten the row.</summary>
     private long _choiceShownInTerm;
@@ -78,7 +70,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
         // A leader changes its state in AcquireAsync. LedTerm is 0 on a node that does not lead.
         var isLeader = local.Consensus.LedTerm != 0;
-        if (!isLeader && HasClusterContinued(rows))
+        if (!isLeader && _restart.HasClusterContinued(rows))
         {
             _ = _writesMayPass.TrySetResult();
             return true;
@@ -94,13 +86,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// tell a rolling restart from a complete one. So each leader writes once (<see cref="ShowChoiceAsync"/>), and this
     /// node looks for that write. That is worth its cost only if a needless spare origin would block the homes.
     /// </summary>
-    public async Task FindLiveLeaderAsync(CancellationToken stop)
-    {
-        if (blocksHomes && await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
-        {
-            Volatile.Write(ref _liveTerm, local.Consensus.Leadership.Term);
-        }
-    }
+    public Task FindLiveLeaderAsync(CancellationToken stop) =>
+        blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
 
     /// <summary>
     /// Rewrites the site's row unchanged, once in each term, to show that this leader has chosen its origin.
@@ -255,7 +242,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     {
         using var rows = local.Store.Read();
         var (self, others) = SiteRow.ReadAll(rows);
-        if (self is null || HasClusterContinued(rows))
+        if (self is null || _restart.HasClusterContinued(rows))
         {
             return null;
         }
@@ -273,7 +260,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
 #endif
         // Each start draws a new origin. No earlier one is safe to use again, because a rollback also erases the
-        // knowledge of which ones have written since.
+        // knowledge of which ones have written since. The site's id was its first origin.
         ulong spare;
         do
         {
@@ -283,31 +270,4 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         var since = self.SpareSince ?? rows.Position.Revision;
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
-
-    /// <summary>Whether some leader has already chosen the origin for the time since this node's start.</summary>
-    private bool HasClusterContinued(IRowReader rows)
-    {
-        var ownRowRevision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
-        return IsRowOfLiveTerm(rows, ownRowRevision) || IsAfterStart(rows, LastWriteAfterChoice(rows, ownRowRevision));
-    }
-
-    /// <summary>A leader that was alive after this node's start has written the row, so its choice holds.</summary>
-    private bool IsRowOfLiveTerm(IRowReader rows, long revision)
-    {
-        var timeline = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= revision);
-        return timeline.Id != 0 && timeline.Term >= Volatile.Read(ref _liveTerm);
-    }
-
-    /// <summary>
-    /// The last revision that counts as proof of a choice. Any write of another leader does. But this leader's jobs may
-    /// write before it chooses, so of its own timeline only the site's row counts.
-    /// </summary>
-    private long LastWriteAfterChoice(IRowReader rows, long ownRowRevision) =>
-        rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm
-            ? Math.Max(last.First - 1, ownRowRevision)
-            : rows.Position.Revision;
-
-    /// <summary>The revision alone is not enough, because a starting node still applies entries from before.</summary>
-    private bool IsAfterStart(IRowReader rows, long revision) =>
-        revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
 }

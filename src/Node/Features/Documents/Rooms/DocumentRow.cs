@@ -19,6 +19,11 @@ internal sealed record DocumentName(string Table, string Name)
 }
 
 /// <summary>A document's row as it is stored: <c>{"updates":["base64",…]}</c>.</summary>
+/// <remarks>
+/// Each edit adds a row, so from time to time a fold replaces many rows by an editor's complete state. The id says what
+/// a row is: a random id is an edit, one with <see cref="FoldMark"/> is part of a fold, and the two fixed ids are
+/// markers that an app writes. Only a marker's existence counts, and its value is never read.
+/// </remarks>
 internal static class DocumentRow
 {
     /// <summary>While an app keeps a row with this id, the document counts as removed, and can't be opened.</summary>
@@ -28,7 +33,7 @@ internal static class DocumentRow
     public const string KeepVersionsId = "keep-versions";
 
     /// <summary>
-    /// The prefix of the ids of a fold's rows, so that other sites do not mistake them for new edits.
+    /// The prefix of the ids of a fold's rows. Without it, another site would count them as edits, and fold again.
     /// </summary>
     public const char FoldMark = '~';
 

@@ -45,7 +45,7 @@ internal sealed partial class PartitionMover
 
     /// <summary>
     /// Starts or polls the fills of some moving partitions, and returns the numbers of those that all their fetchers
-    /// now have. A partition's fetchers are the disks that need its rows, usually its new owners.
+    /// now have. A partition's fetchers are its new owners, or all next owners if the move lowers their number.
     /// </summary>
     private async Task<List<int>> PollFillsAsync(
         Table table,
@@ -90,7 +90,8 @@ internal sealed partial class PartitionMover
     {
         if (!members.Of(disk).IsResponding)
         {
-            // Don't hold up the other moves by waiting for it. If it stays silent, CannotFinish cancels its moves.
+            // Don't hold up the other moves by waiting for it. If this lasts, it counts as silent (MemberStates), and
+            // CannotFinish cancels its moves.
             return numbers;
         }
 
@@ -125,9 +126,9 @@ internal sealed partial class PartitionMover
     /// <summary>Whether a move must be cancelled, or not started.</summary>
     private static bool CannotFinish(PartitionLayout move, MemberStates members)
     {
-        // The sources are the current owners whose disks still exist. It takes MinOverlap of them to overlap every
-        // majority: 2 of 3, or 2 of 4. With fewer, an acknowledged write may be on none, which only an operator may
-        // accept.
+        // The candidates are all members, also those that are down. The sources are the current owners whose disks one
+        // of them still has. It takes MinOverlap sources to overlap every majority: 2 of 3, or 2 of 4. With fewer, an
+        // acknowledged write may be on none, which only an operator may accept.
         var sources = ExistingDisks(move.Owners, members.Candidates);
         if (sources.Count < move.MinOverlap)
         {
@@ -140,7 +141,7 @@ internal sealed partial class PartitionMover
             return true;
         }
 
-        // A new owner has no space for the rows.
+        // A new owner has no space for the rows. A fetcher that is an owner already has nearly all of them.
         if (NewOwnersOf(move).Any(disk => members.Of(disk).IsLow))
         {
             return true;
