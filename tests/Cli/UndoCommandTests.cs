@@ -57,6 +57,20 @@ public sealed class UndoCommandTests
         static string Put(string key, string value) => IndexedTable.PutOf(key, $$"""{"s":"{{value}}"}""");
     }
 
+    [Fact]
+    public async Task Expiry_that_a_row_has_got_since_is_undone()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"s":"x"}""");
+        var before = node.Store.Applied.Revision;
+        await node.WriteAsync("PATCH", "/v1/tables/t/rows/a?ttl=1h");
+
+        await UndoAsync(node, before, ExitCodes.Ok);
+
+        var row = await node.GetAsync("/v1/tables/t/rows/a");
+        Assert.Equal((200, null), (row.Status, row["Raft-Lease"]));
+    }
+
     private static async Task<Prompt> UndoAsync(TestNode node, long revision, int exitCode)
     {
         var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };

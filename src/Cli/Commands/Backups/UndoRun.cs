@@ -250,8 +250,11 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             var present = hasMore && now.Current.Key == row.Key ? now.Current : null;
             hasMore = present is null ? hasMore : await now.MoveNextAsync();
             var value = columns.Fit(row, present);
+
+            // A row that has got an expiry since would vanish, whatever its value is.
             var isSame =
                 present is not null
+                && (present.Lease is null || row.Lease is not null)
                 && present.ContentType == row.ContentType
                 && columns.Fit(present, present).Span.SequenceEqual(value.Span);
             if (CountAndDecide(row, present, isSame))

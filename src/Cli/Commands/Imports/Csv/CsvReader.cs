@@ -73,7 +73,9 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
             var lacking = string.Join(", ", names.Except(places.Select(static place => place.Column.Name)));
             throw new InvalidDataException(
                 $"the header on line {file.HeaderLine} lacks {RowText.Printable(lacking)}, so existing rows would lose "
-                    + "their values there: --keep-existing writes only new rows, and --replace resets those columns"
+                    + "their values there: "
+                    + (table.Leaderless is null ? "--keep-existing writes only new rows, and " : "")
+                    + "--replace resets those columns"
             );
         }
 
