@@ -20,6 +20,9 @@ internal sealed class Terminal
     /// <summary>Whether a person types the input.</summary>
     internal bool IsTyped { get; init; }
 
+    /// <summary>Whether a script runs the command, which then must not wait for an answer.</summary>
+    internal bool IsInScript { get; init; }
+
     /// <summary>Whether another program or a file gives the input.</summary>
     internal bool IsPiped { get; init; }
 
@@ -79,6 +82,7 @@ internal sealed class Terminal
             In = new StandardInput(Descriptors.IsInherited(Descriptors.Input) ? Console.OpenStandardInput() : null),
             IsInteractive = isInteractive,
             IsTyped = !Console.IsInputRedirected,
+            IsInScript = Posix.IsInScript(),
             IsPiped = Descriptors.IsPipeOrFile(Descriptors.Input),
             Program = System.Environment.ProcessPath switch
             {

@@ -207,6 +207,14 @@ public sealed class CsvTests : IAsyncLifetime
         Assert.Equal(revisions, _node.Store.Applied.Revision - before);
     }
 
+    [Fact]
+    public async Task JSON_with_a_byte_order_mark_is_JSON_under_any_name()
+    {
+        await RunAsync($"import {FileOf('\uFEFF' + """{"key":"a","value":1}""")}");
+
+        Assert.Equal("1", (await _node.GetAsync("/v1/kv/a")).Text);
+    }
+
     private string FileOf(string text, Encoding? encoding = null)
     {
         var path = Path.Combine(_folder.FullName, "rows.csv");

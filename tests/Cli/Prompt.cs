@@ -22,6 +22,8 @@ internal sealed partial class Prompt
 
     internal bool IsTyped { get; init; }
 
+    internal bool IsInScript { get; init; }
+
     internal bool IsPiped { get; init; }
 
     /// <summary>RAFT_FENCE.</summary>
@@ -69,6 +71,7 @@ internal sealed partial class Prompt
             Signals = Signals,
             IsInteractive = IsInteractive,
             IsTyped = IsTyped,
+            IsInScript = IsInScript,
             IsPiped = IsPiped,
             Environment = name =>
                 name switch

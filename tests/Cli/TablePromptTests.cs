@@ -120,13 +120,26 @@ public sealed class TablePromptTests : IAsyncLifetime
         Assert.Contains(word, _prompt.Lines);
     }
 
-    private Prompt Terminal(string typed) =>
+    [Fact]
+    public async Task Script_on_a_terminal_drops_a_column_without_a_question()
+    {
+        await RunAsync("table create p -c a:string -c b:string");
+        var script = Terminal(typed: "", isInScript: true);
+
+        var code = await script.RunAsync("table create p -c a:string --or-change --timeout 4m".Split(' '));
+
+        Assert.Equal(ExitCodes.Ok, code);
+        Assert.Contains("does not name: b", script.Error, StringComparison.Ordinal);
+    }
+
+    private Prompt Terminal(string typed, bool isInScript = false) =>
         new()
         {
             Endpoints = _prompt.Endpoints,
             Clock = TimeProvider.System,
             IsInteractive = true,
             IsTyped = true,
+            IsInScript = isInScript,
             Input = typed,
         };
 

@@ -191,7 +191,7 @@ internal static class ImportCommand
         return command;
     }
 
-    /// <summary>Whether a file's name says CSV, and its first byte does not say JSON.</summary>
+    /// <summary>Whether a file's name says CSV, and its first character does not say JSON.</summary>
     private static bool LooksLikeCsv(string name, Stream source)
     {
         if (!source.CanSeek || Path.GetExtension(name).ToUpperInvariant() is not (".CSV" or ".TSV"))
@@ -199,7 +199,9 @@ internal static class ImportCommand
             return false;
         }
 
-        var first = source.ReadByte();
+        // The reader skips a byte order mark.
+        using var text = new StreamReader(source, leaveOpen: true);
+        var first = text.Read();
         source.Position = 0;
         return first is not ('{' or '[');
     }

@@ -43,6 +43,12 @@ internal static partial class Posix
             _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, null),
         };
 
+    /// <summary>
+    /// Whether a script or another program has started this process. A shell gives each command that is typed at its
+    /// prompt a process group of its own.
+    /// </summary>
+    internal static bool IsInScript() => !OperatingSystem.IsWindows() && OwnGroup() != Environment.ProcessId;
+
     /// <summary>Sends a signal, ignoring a process that no longer exists.</summary>
     internal static void Send(int process, int signal) => _ = Kill(process, signal);
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 internal static class DroppedColumns
 {
     internal static bool CanAsk(CommandContext context) =>
-        context.Terminal is { IsTyped: true, IsInteractive: true } && !context.Json;
+        context.Terminal is { IsTyped: true, IsInteractive: true, IsInScript: false } && !context.Json;
 
     /// <exception cref="DeclinedException">The person did not agree.</exception>
     internal static async Task ReviewAsync(
