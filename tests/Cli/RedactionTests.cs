@@ -13,6 +13,9 @@ public sealed class RedactionTests
     [InlineData($"\"authorization\":\"basic {Secret}\"")]
     [InlineData($"password={Secret}; user=ada")]
     [InlineData($"https://ada:{Secret}@example.com/")]
+    [InlineData($"https://ada:a@{Secret}@example.com/")]
+    [InlineData($"AWS_SECRET_ACCESS_KEY={Secret}")]
+    [InlineData($"private_key=-----BEGIN PRIVATE KEY-----\n{Secret}\n-----END PRIVATE KEY-----")]
     public void Secret_is_hidden(string text)
     {
         var redacted = Redaction.Of(text);

@@ -22,11 +22,11 @@ internal static partial class Redaction
     /// </summary>
     internal static string Of(string text)
     {
-        // Schemes come first. In "Authorization: Basic SECRET", the next step takes only the word Basic for the value.
+        // Secrets of several words come first, because Assigned would take only the first word for the value.
+        text = PrivateKey().Replace(text, Hidden);
         text = Bearer().Replace(text, $"$1 {Hidden}");
         text = Assigned().Replace(text, $"$1{Hidden}");
-        text = UserInfo().Replace(text, $"$1{Hidden}@");
-        return PrivateKey().Replace(text, Hidden);
+        return UserInfo().Replace(text, $"$1{Hidden}@");
     }
 
     /// <summary>Matches an option's name that has a word such as "token" or "key" between its hyphens.</summary>
@@ -41,13 +41,13 @@ internal static partial class Redaction
     /// that starts with "Bearer" is left to <see cref="Bearer"/>, because the secret is the word after that.
     /// </summary>
     [GeneratedRegex(
-        @"((?:token|password|passphrase|secret|credentials?|authorization|api[-_]?key|private[-_]?key|tls[-_]?key)[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
+        @"((?:token|password|passphrase|secret|credentials?|authorization|(?:api|access|private|tls)[-_]?key)[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Assigned();
 
     /// <summary>Matches <c>https://user:password@</c>. Group 1 is the scheme, which stays.</summary>
-    [GeneratedRegex(@"([a-z][a-z0-9+.-]*://)[^/\s@]+@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(@"([a-z][a-z0-9+.-]*://)[^/\s""']+@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex UserInfo();
 
     /// <summary>Matches <c>Bearer TOKEN</c> or <c>Basic CREDENTIALS</c>. Group 1 is the first word.</summary>
