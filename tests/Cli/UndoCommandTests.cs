@@ -63,7 +63,7 @@ public sealed class UndoCommandTests
         await using var node = await IndexedTable.StartAsync();
         await node.RowAsync("a", """{"s":"x"}""");
         var before = node.Store.Applied.Revision;
-        await node.WriteAsync("PATCH", "/v1/tables/t/rows/a?ttl=1h");
+        Assert.Equal(200, (await node.SendAsync("PATCH", "/v1/tables/t/rows/a?ttl=1h")).Status);
 
         await UndoAsync(node, before, ExitCodes.Ok);
 
