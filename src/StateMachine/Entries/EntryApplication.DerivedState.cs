@@ -9,7 +9,8 @@ namespace RaftCluster.StateMachine;
 // EntryApplication applies log entries to the rows. This part keeps in memory what it derives from system tables, so
 // that a write need not read them. LoadDerivedState builds that state at the start, and each commit calls
 // UpdateDerivedState for every row that it writes. A row's Before is its metadata before the transaction, and its
-// Metadata that after it.
+// Metadata that after it. A removed row has an empty value, which makes a cache drop its entry. The counters and
+// revisions only signal changes, so they start at 0 and are not loaded.
 internal sealed partial class EntryApplication
 {
     // The key prefixes that can be written only with the fence of a lock.
@@ -17,13 +18,14 @@ internal sealed partial class EntryApplication
     private readonly Quotas _quotas = new();
     private readonly IndexedTables _indexed = new();
 
-    // The tables that are shared with other sites.
     private readonly SharedTables _shared = new();
     private readonly List<LeaseEvent> _leaseEvents = [];
 
     // Counts the changes to the layouts of placed tables.
     private long _placementChanges;
 
+    // The last revisions that changed a shared row's record, a table's definition or this site's identity (shared), and
+    // a table's definition or any site's row (links). Other threads read both.
     private long _sharedRevision;
     private long _linksRevision;
 
@@ -39,7 +41,7 @@ internal sealed partial class EntryApplication
     /// </summary>
     public long TokenChanges { get; private set; }
 
-    /// <summary>Whether any table is written at one site alone.</summary>
+    /// <summary>Whether any shared table gives its rows a home: the one site that may write them.</summary>
     public bool HasHomes => _shared.HasHomes;
 
     /// <summary>The memory that the guards of all locks take, in bytes.</summary>
@@ -92,7 +94,6 @@ internal sealed partial class EntryApplication
         }
     }
 
-    /// <summary>Updates the in-memory state that is derived from system tables.</summary>
     private void UpdateDerivedState(OverlayRow row, long revision)
     {
         if (!SystemTables.IsSystem(row.Id.Table))
@@ -129,14 +130,13 @@ internal sealed partial class EntryApplication
                 Volatile.Write(ref _linksRevision, revision);
                 break;
             case SystemTables.Conflicts:
-                // The change is 1 for a new row, -1 for a removed one, and otherwise 0.
                 _shared.Conflicts.OnConflictRowChanged(
                     row.Id.Key,
                     change: (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0)
                 );
                 break;
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
-                // The lease's row was created, removed, or both.
+                // The lease's row was created or removed. Moving a replicated deadline does both.
                 RecordLeaseEvents(row);
                 break;
         }
@@ -151,8 +151,8 @@ internal sealed partial class EntryApplication
         var id = LeaseRecord.IdOf(row.Id.Key);
         var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
 
-        // A lease with a shared id is known at other sites too. Its deadline is replicated, so the event has the time
-        // that is left until then.
+        // A lease with a shared id has a replicated deadline, so the event has the time that is left by the leader's
+        // clock. The timers take that event as a renewal, so the replaced row needs no event for its end.
         if (lease is { SharedId: not 0 })
         {
             var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);

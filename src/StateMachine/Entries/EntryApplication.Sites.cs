@@ -30,13 +30,14 @@ internal sealed partial class EntryApplication
         overlay = MergeTransactions(ref position, overlay, merge);
         if (_shared.HasHomes)
         {
-            // Give the merged rows a revision of their own, such as 7, and step 3 the next one, 8. A client whose write
-            // was forwarded to the row's home is told 8. If the rows had that revision too, the client could use it in
-            // If-Match, and overwrite another client's later write that arrived in the same merge.
+            // A home is the one site that may write a row. A client whose write was forwarded there is told the
+            // revision of step 3, such as 8, so the merged rows get their own, 7. If they had 8 too, the client could
+            // use 8 in If-Match, and overwrite another client's later write that arrived in the same merge.
             overlay = CommitMerged(ref position, overlay);
         }
 
-        // 3. Run the operations that follow the merge. They store how far the link has got in the other site's log.
+        // 3. Run the operations after Then[0], the merge. They store how far the link has got in the other site's log.
+        // Step 2 may have committed revisions, so the result is a success whatever these operations return.
         var afterMerge = Transaction.Of(transaction.Then.AsSpan()[1..]);
         var outcome =
             TransactionEvaluation.Run(afterMerge, overlay, _guards, fences: [], _shared) as Outcome.Transacted;
@@ -104,12 +105,12 @@ internal sealed partial class EntryApplication
         switch (change.Kind)
         {
             case SiteChangeKind.Lost:
-                // A lost version in the sender's initial copy of a table.
+                // A lost version from the sender's copy of a table, or, under merge rules 1, from its log.
                 losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record), copiedFrom: sender);
                 break;
             case SiteChangeKind.CopiedLost:
-                // A lost version that the sender itself got in a copy from a third site. No source is recorded.
-                // Otherwise the sites could pass a dropped version around forever.
+                // The sender itself got this version in a copy from a third site. With a source, this site would
+                // forward it as CopiedLost too, which no site checks, so a dropped version could circulate forever.
                 losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record));
                 break;
             case SiteChangeKind.JustLost:
@@ -129,6 +130,7 @@ internal sealed partial class EntryApplication
                 new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
                 break;
             case SiteChangeKind.Fold:
+                // This cluster's own leader moves a row's ended origins to the table's vector.
                 new RowMerge(overlay, _shared, table, record.Key).FoldOrigins(record.Versions.Seen);
                 break;
         }
@@ -161,8 +163,8 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>
-    /// Stops sharing a table whose new definition names no sites. Conflicting versions of its rows stay readable as
-    /// lost versions.
+    /// Stops sharing a table that a local transaction has dropped, or whose new definition names no sites. Commit calls
+    /// this before it writes. Conflicting versions of the rows become lost versions.
     /// </summary>
     /// <returns>
     /// The table's version records, which must be removed because they would mislead if the table is shared again; null

@@ -14,7 +14,7 @@ namespace RaftCluster.StateMachine;
 /// Commit        writes an overlay's changes as one revision
 /// DerivedState  caches of system tables, such as _guards (keys that locks protect), _quotas and _shared
 /// Refusals      FindRejection checks quotas, unique indexes and the rules of shared tables
-/// Ranges        Clear removes a whole range at once
+/// Ranges        Clear removes a whole range at once; ClearAbandonedEntries empties dropped or failed indexes
 /// Sites         MergeChanges applies the changes of another site
 /// Imports       Import replays the revisions of another store
 /// </code>
@@ -87,7 +87,7 @@ internal sealed partial class EntryApplication
         outcomes = new Outcome[reader.Header.Count];
         _storedOutcomes.Begin();
 
-        // Prefetch the rows that the entry will write.
+        // Expect only prefetches rows, here and in Transact.
         _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
@@ -101,6 +101,7 @@ internal sealed partial class EntryApplication
             ClearAbandonedEntries(ref position);
         }
 
+        // A term's first revision begins a timeline, whose id comes from the entry's random id.
         if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)
         {
             _rows.Timelines = new Timelines(_rows.Timelines, before.Revision).After(reader.Header.RequestId, term);
@@ -124,7 +125,7 @@ internal sealed partial class EntryApplication
         }
 
         var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
-        // Store the outcome for retries, unless it is a failure that a retry can overcome.
+        // A retry can succeed with a newer definition, or once the site has caught up, so neither failure is stored.
         var isTemporary = outcome is Outcome.Failed { Kind: FailureKind.TableChanged or FailureKind.TooManyOrigins };
         if (frame.Key is { } keyToStore && !isTemporary)
         {
@@ -196,7 +197,7 @@ internal sealed partial class EntryApplication
             return new Outcome.Rejected(position.Revision, current.Revision);
         }
 
-        // Most commands take the fast path: all that no lease, exceeded quota, system table or shared table affects.
+        // Most commands need no overlay: all that no lease, exceeded quota, system table or shared table affects.
         return _direct.CanApply(command, current)
             ? WriteDirectly(ref position, command, current)
             : WriteThroughOverlay(ref position, command, fences);
@@ -249,7 +250,6 @@ internal sealed partial class EntryApplication
     /// <summary>Evaluates a transaction's conditions and operations, and commits it if it is accepted.</summary>
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
     {
-        // Prefetch the rows that the transaction will use.
         _rows.Expect(transaction);
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.

@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Replicas;
 
 /// <summary>
 /// Encodes and merges records. A record is all that a replica of a table without a leader stores of one row, and what
-/// it sends to the other replicas. All numbers are little-endian.
+/// it sends to the other replicas. Shared tables use kinds 2 to 4 too. All numbers are little-endian.
 /// <code>
 /// record  = format:u8 (1), kind:u8, by kind:
 ///   one (1)     = version (to the end)
@@ -21,7 +21,7 @@ namespace RaftCluster.StateMachine.Replicas;
 /// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
 /// </summary>
 /// <remarks>
-/// The origins and numbers of kind 2 are the row's version vector, <c>Seen</c>.
+/// The origins and numbers of kind 2 are the row's version vector, <c>Seen</c>. Kind 1 has none.
 /// Kinds 3 and 4 are two forms of a row that is merged column by column. Kind 3 is the older one, with a single set of
 /// columns for all writes. Kind 4 has a branch for each concurrent write: the columns and the expiry as that write left
 /// them. So one write can be deleted or expire while the others stay.
@@ -50,20 +50,18 @@ public static class ReplicaRecord
 
     private const byte Format = 1;
 
-    // The kinds of records.
     private const byte One = 1;
     private const byte Several = 2;
     private const byte Merged = 3;
     private const byte Branched = 4;
 
-    // The flag of a version that is a delete.
     private const byte Deleted = 1;
 
     // The format and the kind of a record; the flags, the time and the origin of a version.
     private const int HeadLength = 1 + 1;
     private const int VersionHeadLength = 1 + 8 + 8;
 
-    /// <summary>Writes the only version of a row.</summary>
+    /// <summary>Writes kind 1: the only version of a row.</summary>
     public static byte[] Encode(RowVersion version)
     {
         var record = GC.AllocateUninitializedArray<byte>(HeadLength + VersionHeadLength + version.Content.Length);
@@ -75,7 +73,7 @@ public static class ReplicaRecord
         return record;
     }
 
-    /// <summary>Writes a row that may have several concurrent versions, or merged columns.</summary>
+    /// <summary>Writes kinds 2 to 4: a row that may have several concurrent versions, or merged columns.</summary>
     public static byte[] Encode(RowVersions row)
     {
         var writer = new ByteWriter();
@@ -130,9 +128,9 @@ public static class ReplicaRecord
     }
 
     /// <summary>
-    /// How many origins a row may have after a write, which adds its own origin and those in its client's context. A
-    /// write may take the row to half the limit at once, and beyond that add only one. So a row with 10 origins may
-    /// grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
+    /// How many origins a row may have after a write, which adds its own origin and those in its client's context. One
+    /// context must not use up the limit, so a write may take the row to half of it, and beyond that add only one. A
+    /// row with 10 origins may grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
     /// </summary>
     private static int AllowedOrigins(RowVersions before, bool isDelete)
     {
@@ -152,7 +150,7 @@ public static class ReplicaRecord
         return columns.Count > allowedColumns || columns.Keys.Any(static name => name.Length > MaxColumnNameLength);
     }
 
-    /// <summary>Reads a record of any kind.</summary>
+    /// <summary>Reads a record of any kind. Unlike <c>TryRead</c>, it decodes no expiry.</summary>
     /// <param name="record">The record, of which the contents are slices. Empty for an unknown row.</param>
     /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
     public static RowVersions Read(ReadOnlyMemory<byte> record)

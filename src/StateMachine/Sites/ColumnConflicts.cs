@@ -5,8 +5,9 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Finds the writes that lose when two sites' states of a row are merged by columns: where both set the same column or
-/// map member, or a delete meets an update. The caller stores them as lost versions, so that they can still be read.
-/// Two writes are concurrent if neither row's version vector (<c>Seen</c>) has the other's.
+/// map member, or a delete meets an update. <c>RowMerge</c> calls <c>LostBy</c> once for each side, and stores the
+/// results as lost versions. Two writes are concurrent if neither row's version vector (<c>Seen</c>) has the other's. A
+/// row's <c>Writes</c> are the stamps of its live concurrent writes.
 /// <para>
 /// Example: sites A and B concurrently update one row. If A sets <c>name</c> and B sets <c>city</c>, both values stay,
 /// and nothing loses. If both set <c>name</c> to different values, the write with the earlier stamp loses.
@@ -122,7 +123,7 @@ internal static class ColumnConflicts
         var ownWrite = own.LatestUnseen(side.Seen, otherSide.Seen);
         var rivalWrite = rival.LatestUnseen(otherSide.Seen, side.Seen);
 
-        // A column's default has the time BeforeWrites. No client has written it, so it is no loss.
+        // A column's default has the time BeforeWrites (1). No client has written it, so it is no loss.
         var isClientsWrite = ownWrite.Time > MergedEdit.BeforeWrites;
         if (isClientsWrite && ownWrite < rivalWrite)
         {
@@ -147,6 +148,7 @@ internal static class ColumnConflicts
 
         var (ownWrite, ownValue) = member.Value.LastWrite;
         var (rivalWrite, rivalValue) = rivalMember.Value.LastWrite;
+        // A later write that this side has seen and no longer has was removed from the map, so it beats nothing.
         if (!side.Seen.Has(rivalWrite) && Loses(ownWrite, ownValue, rivalWrite, rivalValue, otherSide))
         {
             return (ownWrite, rivalWrite);

@@ -12,9 +12,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// {"key64":"…","state":"open"}
 /// {"key64":"…","state":"lost","noted":1700000000000001,"time":1700000000000000,"site":"0011223344556677","value":{…}}
 /// </code>
-/// <c>time</c> and <c>site</c> are the lost version's stamp, and <c>noted</c> is when it lost. A delete has no value.
-/// The optional <c>to</c> lists its winners: for each site, the time of the earliest write that it lost to. The
-/// optional <c>from</c> is the site from whose copy of the table it came.
+/// <c>time</c> and <c>site</c> (an origin, despite its name) are the lost version's stamp, and <c>noted</c> is when
+/// this row was written. A delete has no value. The optional <c>to</c> lists the winners: for each origin, the time of
+/// the earliest write that the version lost to. The optional <c>from</c> is the site from whose table copy it came.
 /// </summary>
 public static class ConflictRecord
 {
@@ -31,8 +31,8 @@ public static class ConflictRecord
     ) => Write(key, "lost", lost, lostAt, winners, copiedFrom);
 
     /// <summary>
-    /// The winners of a lost version: the writes that it lost to. They are stored in the version vector of its record,
-    /// which has nothing else but the version's own stamp.
+    /// The winners of a lost version: the writes that it lost to. <c>Read</c> and other sites supply a lost version as
+    /// a record with that one version, whose vector has only the winners and the version's stamp.
     /// </summary>
     /// <remarks>
     /// For example, B's write at time 5 lost to A's at time 7: the vector is {A: 7, B: 5}, and the winners are {A: 7}.
@@ -66,7 +66,7 @@ public static class ConflictRecord
     }
 
     /// <summary>
-    /// Reads a record: the row's key, and the version that lost. An open conflict has no version here.
+    /// Decodes a row of the table into the row's key and the version that lost. An open conflict has no version here.
     /// </summary>
     /// <remarks>Its <see cref="SharedRecord.Sender"/> is the site from whose table copy it came.</remarks>
     public static SharedRecord Read(ReadOnlyMemory<byte> stored)

@@ -7,16 +7,17 @@ namespace RaftCluster.StateMachine.Sites;
 /// Revives the writes of a shared row that expired at one site while another site kept the row alive.
 /// </summary>
 /// <remarks>
-/// A write that a record has seen is in one of three states:
+/// A write that a record has seen is in one of four states:
 /// <code>
 /// live              it is in the row
 /// expired           it is not in the row, but the record still lists its stamp and deadline
+/// expired last      it was the row's last version, and has become a tombstone with the same stamp and deadline
 /// removed for good  it is neither in the row nor listed, and a merge removes it at all sites
 /// </code>
 /// An expired write returns if another site has a later deadline for it. Example: while the sites are cut off, a client
 /// at B keeps a row alive until 10:09, and A expires it at 10:05. When B's record arrives, 10:09 is later than the
-/// listed 10:05, so A restores the write. A site of an older version lists nothing, so what expires there is removed
-/// for good, and all sites still end with the same rows.
+/// listed 10:05, so A restores the write. <c>SharedRecord.ReviveTombstone</c> does the same for a last version. A site
+/// of an older version lists nothing, so what expires there is removed for good, and all sites end with the same rows.
 /// <para>
 /// The list is part of the record's <c>Expiries</c>, which map stamps to deadlines. Whoever changes a record first
 /// computes the expiries of its live writes, and then calls <see cref="AfterMerge"/>, <see cref="AfterWrite"/> or
@@ -31,9 +32,7 @@ internal static class ExpiredWrites
     /// </summary>
     private const int MaximumListed = 16;
 
-    /// <summary>
-    /// The expired writes that a record lists: those that have a deadline, but are no longer in the row.
-    /// </summary>
+    /// <summary>The writes that have a deadline in a record, but are no longer in its row.</summary>
     public static IEnumerable<Stamp> ListedIn(SharedRecord record) =>
         CanList(record.Versions)
             ? record.Expiries.StampsWithDeadline().Where(stamp => !IsInRow(record.Versions, stamp))
@@ -91,7 +90,8 @@ internal static class ExpiredWrites
 
     /// <summary>
     /// After a local expiry, keeps the deadlines that the record had before. That lists the writes which have just
-    /// expired, because they now have a deadline, but are no longer in the row.
+    /// expired, because they now have a deadline, but are no longer in the row. Live writes with a deadline are passed
+    /// too, and so take up some of the <c>MaximumListed</c> places.
     /// </summary>
     public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
         CanList(before.Versions)
@@ -128,8 +128,8 @@ internal static class ExpiredWrites
         row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
 
     /// <summary>
-    /// All expired writes of a record. A row's last version is not among the listed ones, because it stays in the row
-    /// when it expires: it becomes a tombstone with the same stamp and deadline.
+    /// The listed writes, plus an expired last version. A merge may drop that tombstone for a concurrent live version,
+    /// and must then list its stamp.
     /// </summary>
     private static IEnumerable<Stamp> AllExpiredIn(SharedRecord record)
     {
@@ -138,7 +138,8 @@ internal static class ExpiredWrites
         return hasExpiredTombstone ? ListedIn(record).Append(newest!.Stamp) : ListedIn(record);
     }
 
-    // The record has seen the write, and keeps no expiry for it by which it could be revived.
+    // The record has seen the write, and keeps no expiry by which it could be revived. That is also true of a live
+    // write that never expires, but AfterMerge asks only about writes that the merge has left out of the row.
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
 

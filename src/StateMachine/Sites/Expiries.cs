@@ -13,10 +13,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
 /// <para>
-/// There are three kinds of expiries: never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), and the end of a client's
-/// lease, which only that lease's site knows (<c>IsOnClientLease</c>). If two sites list different ones for a version,
-/// a merge keeps one (<c>Expiry.Later</c>): 10:09 beats 10:05, and a client's lease beats any deadline. Anything beats
-/// "never", which only means that nothing is listed.
+/// There are four kinds of expiries: never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), the end of a client's lease,
+/// which only that lease's site knows (<c>IsOnClientLease</c>), and <c>Final</c> for a tombstone that had no deadline.
+/// If two sites list different ones for a version, a merge keeps the later in that order (<c>Expiry.Later</c>), and
+/// 10:09 beats 10:05. "Never" loses, because it only means that nothing is listed.
 /// </para>
 /// <para>
 /// A row that is merged by columns (<c>Merged</c>) shows one version, which combines its concurrent writes
@@ -69,13 +69,11 @@ public sealed class Expiries
     /// <summary>Whether a version is the tombstone of an expiry, rather than a client's delete.</summary>
     public bool IsExpiredVersion(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
-    /// <summary>
-    /// Finds a version that a keep-alive has saved from expiry; null for none.
-    /// </summary>
+    /// <summary>After a merge that has left no version, finds one that a keep-alive has saved; null for none.</summary>
     /// <remarks>
-    /// For example, a row has two versions on one lease. Site A has expired one at 10:05, while site B has renewed the
-    /// other until 10:09, so the lease has not really ended. The result is the newest live version, if all versions are
-    /// on its lease, and the expired ones have earlier deadlines.
+    /// The argument has the versions of both sites. For example, two are on one lease. Site A has expired one at 10:05,
+    /// while B has renewed the other until 10:09, so the lease has not really ended. The result is the newest live
+    /// version, if all versions are on its lease, and the expired ones have earlier deadlines.
     /// </remarks>
     public RowVersion? FindKeptAlive(RowVersions row)
     {
@@ -160,7 +158,9 @@ public sealed class Expiries
             .Where(entry => entry.Value.SharedId == lease.SharedId && except?.Contains(entry.Key) != true)
             .Aggregate(this, (result, entry) => result.With(entry.Key, lease));
 
-    /// <summary>Keeps only the expiries of the versions that a row has.</summary>
+    /// <summary>
+    /// Keeps only the expiries of a row's versions. <c>ExpiredWrites</c> then adds the expired writes.
+    /// </summary>
     /// <remarks>
     /// A live version also gets the latest deadline that any version on its lease had. For example, site A patches a
     /// row, which stays on its lease, while B keeps the old version alive. The patched version gets the later deadline.
@@ -174,7 +174,7 @@ public sealed class Expiries
 
         if (row.Merged is { Exists: true } merged)
         {
-            // The live writes of a row that is merged by columns take the place of its versions.
+            // The live writes take the place of versions. A merge calls AlignedByLease for them afterwards.
             return merged.Writes.Aggregate(None, (result, stamp) => result.With(stamp, Of(stamp)));
         }
 

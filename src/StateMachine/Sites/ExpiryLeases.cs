@@ -23,16 +23,15 @@ namespace RaftCluster.StateMachine.Sites;
 /// and one shared id at all of them.
 /// <para>
 /// The stored deadline of a timed lease can be out of date. Say it is 10:05, with a TTL of five minutes, and a
-/// keep-alive arrives at 10:04. If that goes through the log, the lease is stored again with the deadline 10:09, and
-/// with a <c>SharedId</c>. If it stays in the leader's memory, the lease still says 10:05, but exists at 10:06.
-/// Then <see cref="StoredExpiry"/> returns 10:05, and <see cref="ExpiryToSend"/> returns "never", because the real end
-/// is unknown.
+/// keep-alive arrives at 10:04. For shared rows it goes through the log, which stores the lease again with the deadline
+/// 10:09 and a <c>SharedId</c>. Before the sharing it stays in the leader's memory, so the lease still says 10:05, but
+/// exists at 10:06. Then <see cref="StoredExpiry"/> returns 10:05, and <see cref="ExpiryToSend"/> returns "never".
 /// </para>
 /// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
 /// </remarks>
 public static partial class ExpiryLeases
 {
-    /// <summary>The remaining time of a proxy lease.</summary>
+    /// <summary>What <c>TimeLeft</c> returns for a proxy lease.</summary>
     public const long Unlimited = long.MaxValue;
 
     /// <summary>
@@ -46,6 +45,7 @@ public static partial class ExpiryLeases
             return default;
         }
 
+        // A keep-alive in the log moves Created. For a proxy lease, the sum is no time, but a code for the site.
         var deadline = Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline);
         return new Expiry(deadline, lease.TtlMs, SharedIdOf(id, lease));
     }
@@ -69,7 +69,7 @@ public static partial class ExpiryLeases
     public static Expiry OfClientLease(string site, long id, LeaseRecord lease) =>
         lease.Implicit ? default : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
 
-    /// <summary>The milliseconds from <paramref name="now"/> until a lease that other sites know ends.</summary>
+    /// <summary>The milliseconds until a lease that other sites know ends; 0 or less if it is overdue.</summary>
     /// <remarks>
     /// The result is at most one TTL. A site whose log's time is ahead of its clock sets deadlines in the far future,
     /// and its rows would otherwise stay here long after the keep-alives have ended.
@@ -173,7 +173,6 @@ public static partial class ExpiryLeases
         }
     }
 
-    /// <summary>Reads a lease; null when there is none.</summary>
     internal static LeaseRecord? Find(Overlay rows, long id) =>
         id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } row
             ? LeaseRecord.Read(row.Value.Span)

@@ -4,10 +4,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Validates and stamps the writes of this cluster's clients to shared tables, at the end of each transaction. Each
-/// written row gets a record in <c>$versions</c> with its stamp (time and writer id) and version vector, which is what
-/// the other sites replicate. Version 2 of the merge rules adds the row's expiry to the record, and version 3 its
-/// <see cref="ExpiredWrites"/>.
+/// Validates and stamps the writes of this cluster's clients to shared tables. <c>EntryApplication</c> calls
+/// <c>Reject</c> after a transaction's operations, and <c>StampAll</c> when it commits. Each written row gets a record
+/// in <c>$versions</c> with its stamp and version vector, which is what the other sites replicate. Version 2 of the
+/// merge rules adds the row's expiry to the record, and version 3 its <see cref="ExpiredWrites"/>.
 /// <para>
 /// Example: site A has a version of a row from B with the time 105, and its own clock shows 100. A write at A gets the
 /// time 106, and a version vector that covers B's write. So it replaces that version at both sites.
@@ -58,8 +58,8 @@ internal static class LocalWrites
         var record = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key));
         if (record?.Revision == rows.Revision)
         {
-            // This transaction has already written the record, so it resolves a conflict: the writer has named the
-            // versions that it replaces.
+            // The write is a resolution: it names the versions which it replaces. RowMerge has stored its record, and
+            // has called RejectWriter itself.
             return null;
         }
 
@@ -119,7 +119,7 @@ internal static class LocalWrites
             var record = rows.Find(SystemTables.Versions, recordKey);
             if (record?.Revision == rows.Revision)
             {
-                // A merge or an expiry wrote it, and has stamped it already.
+                // A resolution, a keep-alive or an expiry has written the record, and has stamped the row already.
                 continue;
             }
 
@@ -145,7 +145,7 @@ internal static class LocalWrites
     }
 
     // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict, and Home,
-    // under which one site writes the row. Under a spare origin, any table can reach the OriginLimit.
+    // under which one site writes the row. In any table, OriginLimit keeps a spare origin out of a full version vector.
     private static bool MayReject(SharedTables shared, SharedTable table) =>
         table.Rule is ConflictRule.Prompt or ConflictRule.Home || shared.UsesSpareOrigin;
 
@@ -222,6 +222,7 @@ internal static class LocalWrites
             return SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions;
         }
 
+        // The key may have had a tombstone that is forgotten, so a new row starts from the table's vector of those.
         return RowVersions.Of(table.SeenByNewRow(rows, shared), versions: []);
     }
 

@@ -5,8 +5,8 @@ namespace RaftCluster.StateMachine.Sites;
 // RowExpiry ends the versions of shared rows when their leases end. This part applies keep-alives. Leases are local,
 // and only a row's record in $versions is replicated. So a later deadline must be copied into the record of each row on
 // the lease, or the other sites would expire those rows at the old one. That takes two steps:
-// 1. Renew moves the deadline of the lease, which adds the lease to the transaction's RenewedLeases.
-// 2. When the transaction ends, RenewRecords copies the deadline of each of those leases into its rows' records.
+// 1. The operation RenewExpiry calls Renew, which moves the lease's deadline and so adds the lease to RenewedLeases.
+// 2. The transaction's commit calls RenewRecords, which copies those leases' deadlines into their rows' records.
 // A merge that brings a later deadline from another site adds to RenewedLeases too, and so needs only step 2.
 // For example, a row with a TTL of five minutes is kept alive at 10:04. Step 1 moves its lease's end to 10:09. Step 2
 // writes 10:09 into the record's Expiries, which map the stamp of each version to its deadline and lease.
@@ -24,7 +24,7 @@ internal static partial class RowExpiry
         var expiry = ExpiryLeases.StoredExpiry(id, lease);
         if (expiry.IsOnClientLease)
         {
-            // This is a proxy lease. Only the site of the client's lease tracks its time.
+            // A proxy lease is implicit too, but only the site of the client's lease tracks its time.
             return true;
         }
 
@@ -46,7 +46,7 @@ internal static partial class RowExpiry
     /// <summary>Copies the deadlines of the leases that this transaction renewed into their rows' records.</summary>
     public static void RenewRecords(Overlay rows, SharedTables shared)
     {
-        // Storing a record may renew further leases, so the set can grow during the loop.
+        // Storing a record may renew the lease of its entry in $conflicts, so the set can grow during the loop.
         while (rows.RenewedLeases is { Count: > 0 } leases)
         {
             var id = leases.Min;
@@ -86,8 +86,9 @@ internal static partial class RowExpiry
 
     /// <summary>
     /// Writes a row of a table that merges by columns again, with the same value. There, a later deadline alone is not
-    /// enough. For example, site B expires the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is
-    /// a delete, which removes all writes that B has seen. A's new write is not among them, so the row survives.
+    /// enough, because neither older merge rules nor a row without branches can revive a write. For example, site B
+    /// expires the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is a delete, which removes all
+    /// writes that B has seen. A's new write is not among them, so the row survives.
     /// </summary>
     private static void RewriteMergedRow(
         Overlay rows,

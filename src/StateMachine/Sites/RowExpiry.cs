@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Removes the versions of shared rows whose leases have ended, and records that for the other sites.
-/// <c>RowExpiry.Renewal.cs</c> has the opposite case, a keep-alive.
+/// A local transaction's commit calls <c>ExpireAll</c> after the leases have deleted their rows, and before
+/// <c>LocalWrites</c> stamps the other rows. <c>RowExpiry.Renewal.cs</c> has the opposite case, a keep-alive.
 /// </summary>
 /// <remarks>
 /// Each concurrent version of a row can have its own deadline, but a stored row is on only one lease. So two leases are
@@ -73,8 +74,9 @@ internal static partial class RowExpiry
     }
 
     /// <summary>
-    /// A tombstone without an expiry would look like a client's delete. So if the version had no replicated deadline,
-    /// this gives it <see cref="Expiry.Final"/>, which no keep-alive can undo.
+    /// A tombstone without an expiry would look like a client's delete. So a stamp without a deadline gets
+    /// <see cref="Expiry.Final"/>, which no keep-alive can undo. A row that is merged by columns counts as one version,
+    /// and its delete has a new stamp. So that delete always gets Final, but its writes may still be revived.
     /// </summary>
     private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone) =>
         expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, Expiry.Final);
@@ -130,7 +132,8 @@ internal static partial class RowExpiry
         }
 
         var before = SharedRecord.Read(stored.Value);
-        // Keep the newest version (index 0), and the older ones that expire later.
+        // The ended lease stood for this expiry. The newest version (index 0) stays. If older versions remain, Store
+        // lists the row in $conflicts again, on the lease of the next one.
         var due = before.FirstExpiryOfOlderVersions();
         var remaining = RowVersions.Of(
             before.Versions.Seen,

@@ -4,6 +4,7 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Stores the versions of one shared row that lost a conflict, in <c>$conflicts</c>, so that they can still be read.
+/// <c>RowMerge</c> reports the losses of a merge here, and <c>EntryApplication</c> those that another site sends.
 /// </summary>
 /// <remarks>
 /// Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A later writes a1. At A, b1 arrives
@@ -46,7 +47,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         var stored = ConflictRecord.Read(row.Value);
-        // The result is null if all of these winners are recorded already.
+        // AddWinners returns null if nothing changes. A rewritten version no longer names the source of a copy.
         if (ConflictRecord.AddWinners(stored, winners) is { } allWinners)
         {
             var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, allWinners);
@@ -137,6 +138,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
     {
         var winners = ConflictRecord.WinnersOf(lost).Origins;
+        // A fold may have removed a winner's origin from the writer's vector, so any later write of that site counts as
+        // having seen the winner. Rows that are merged by columns are never folded.
         var mayBeFolded = shared.UsesRulesV4 && !table.MergesByColumns;
         return !winners.IsEmpty
             && !winners
@@ -144,7 +147,6 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
                 .Any(winner => mayBeFolded ? EndedOrigins.MayHaveSeen(writerSeen, winner) : writerSeen.Has(winner));
     }
 
-    /// <summary>Removes the lost version with this stamp.</summary>
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, KeyOf(stamp));
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>

@@ -3,7 +3,8 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 // RowMerge merges another site's record of one row into the local record. This part decides when the merged row
-// expires, and whether it stays on the lease that it is on. A lease deletes its rows when it ends.
+// expires, and whether it stays on the lease that it is on. A lease deletes its rows when it ends. MergeAndStore calls
+// ExpiriesOf before it merges the versions, and afterwards TryKeepLease and then WithExpiredWrites.
 //
 // An Expiry is one of three things: never (IsNever), a deadline that all sites know (IsTimed), or the end of a client's
 // lease, which only that lease's site knows. Expiries maps each version to its Expiry, and OfRow gives that of the row
@@ -15,7 +16,8 @@ namespace RaftCluster.StateMachine.Sites;
 internal readonly partial struct RowMerge
 {
     /// <summary>
-    /// The expiries of a stored row. A row from before the sharing has none in its record, so its lease supplies them.
+    /// The expiries of a stored row. If the record has none, as for a row from before the sharing or from older merge
+    /// rules, the lease supplies them.
     /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
@@ -33,7 +35,7 @@ internal readonly partial struct RowMerge
         }
 
         // The lease is either that of a put with a TTL, or a client's. So at most one of these two has an expiry. The
-        // other is "never", which adds nothing.
+        // other is "never", which adds nothing. With lists one stamp, and WithRow each write of a merged row.
         var deadline = ExpiryLeases.FindExpiryToSend(rows, lease);
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, lease);
         return stored.Expiries.With(newest.Stamp, deadline).WithRow(stored.Versions, clientLease);
@@ -143,7 +145,7 @@ internal readonly partial struct RowMerge
     /// <summary>Whether a write has one of the two stamps that a returning copy of the local row can have.</summary>
     private static bool MayBeStampOfCopy(Stamp write, Stamp localStamp, ulong localOrigin)
     {
-        // Usually the other site has dropped its records too, so its copy counts as a row from before the sharing.
+        // Usually both sites drop their records with the sharing, so the copy counts as a row from before the sharing.
         if (SharedRows.IsBeforeSharing(write))
         {
             return true;
@@ -160,7 +162,6 @@ internal readonly partial struct RowMerge
     /// </summary>
     private Expiries WithExpiredWrites(Expiries expiries, RowVersions result, SharedRecord stored, SharedRecord remote)
     {
-        // Records list expired writes only from version 3 of the merge rules on.
         if (!shared.UsesRulesV3)
         {
             return expiries;

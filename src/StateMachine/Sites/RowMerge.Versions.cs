@@ -7,11 +7,12 @@ namespace RaftCluster.StateMachine.Sites;
 // RowMerge merges another site's record of one row into the local record. This part decides which versions remain,
 // and stores those that lose. A row is merged in one of two ways:
 // - As a whole: MergeVersions finds the versions that neither side has replaced. If there are several,
-//   ApplyConflictRule chooses among them.
+//   ApplyConflictRule chooses: "record", "prompt" and "home" keep all (KeepsConcurrentVersions), "newest" only one.
 // - Column by column: MergeColumns combines both sides into one version.
 // Resolve handles a local client's write that names the versions it replaces.
 //
 // Seen is a row's version vector. "table" is the shared table, and Losses stores its lost versions in $conflicts.
+// An expired version (IsExpiredVersion) is a delete that has kept the stamp and the expiry of its write.
 // UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
 // Read them as true to see the newest behaviour.
 internal readonly partial struct RowMerge
@@ -40,8 +41,8 @@ internal readonly partial struct RowMerge
     {
         if (!table.Rule.KeepsConcurrentVersions())
         {
-            // Under this rule a row has one version, and expiry never drops it. So none of these has been removed by an
-            // expiry. Return all, and let the rule choose.
+            // Under "newest" a row has one version, which an expiry turns into a delete but never drops. So no expiry
+            // has removed these versions, and ApplyConflictRule can choose among all of them.
             return versionsOfBoth;
         }
 
@@ -73,6 +74,7 @@ internal readonly partial struct RowMerge
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
         if (table.MergesByColumns)
         {
+            // A merged row has a single version, so the client's context has nothing to select.
             return MergedWrites.Write(rows, shared, table, local, written.Stamp, SharedRows.ValueOf(written));
         }
 
@@ -156,7 +158,7 @@ internal readonly partial struct RowMerge
     {
         foreach (var (lost, winner) in losses)
         {
-            // A lost version lists its winners as a version vector. That stays empty if the winner has its own origin.
+            // The winners stay empty if both writes have one origin. DropReplaced never drops such a lost version.
             var winners = VersionVector.Empty.With(winner).Without(lost.Origin);
             Losses.Store(side.Version with { Stamp = lost }, winners);
         }
@@ -164,8 +166,8 @@ internal readonly partial struct RowMerge
 
     /// <summary>Applies the table's rule to concurrent versions, and drops those that lose.</summary>
     /// <returns>
-    /// The row, and the stamps of the versions that were dropped because a newer one has the same value. Version 1 of
-    /// the merge rules does not report those.
+    /// The row, and its agreed versions, which other sites may have stored as lost and must drop. Only <c>newest</c>
+    /// stores losers here, so the other rules report none. Version 1 of the merge rules reports none either.
     /// </returns>
     private (RowVersions Row, ImmutableArray<Stamp> Duplicates) ApplyConflictRule(
         RowVersions before,

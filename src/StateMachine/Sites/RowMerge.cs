@@ -34,11 +34,8 @@ internal readonly partial struct RowMerge(
 {
     private RowLosses Losses => new(rows, shared, table, key);
 
-    /// <summary>
-    /// Merges versions from another site, or applies a local write that names the versions it replaces.
-    /// </summary>
+    /// <summary>Applies one row of a log entry: merges another site's record, or writes a resolution.</summary>
     /// <param name="remote">The other site's record of the row, or a resolution.</param>
-    /// <param name="shared">The shared tables.</param>
     /// <param name="sender">The id of the site that sent them; 0 for none.</param>
     /// <returns>Whether that changed anything.</returns>
     public static bool Run(Overlay rows, string table, SharedRecord remote, SharedTables shared, ulong sender = 0)
@@ -67,6 +64,8 @@ internal readonly partial struct RowMerge(
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var stored = ReadStoredRecord(recordKey, row);
+        // Each site folds ended origins on its own schedule, so one vector may lack origins that the other still has.
+        // The merge does not take back the origins that this site has folded.
         var mayLackOrigins = MayLackOrigins(stored, received);
         var remote = mayLackOrigins ? WithoutFoldedOrigins(received, stored) : received;
         if (MustSkipForNow(stored, remote))
@@ -77,6 +76,8 @@ internal readonly partial struct RowMerge(
         var local = stored.Versions;
         if (mayLackOrigins)
         {
+            // A vector gets back the writes that its row has replaced but no longer lists, or those would look
+            // concurrent. "local" keeps the vector as stored, so that step 4 notices the difference.
             stored = CoverTombstone(CoverFoldedVersions(stored, remote), remote);
             remote = CoverTombstone(remote, stored);
         }
@@ -106,12 +107,13 @@ internal readonly partial struct RowMerge(
             (result, duplicates) = ApplyConflictRule(local, result, expiries);
         }
 
-        // 3. Decide when the remaining versions expire, and whether the row stays on its current lease.
+        // 3. Decide when the remaining versions expire. keepsLease is for a lease whose end only this site knows, such
+        // as a client's. A row with a deadline gets its lease in StoreVisibleRow.
         expiries = expiries.RetainOnly(result);
         var keepsLease = TryKeepLease(currentLease, local, localExpiries, result, ref expiries);
         expiries = WithExpiredWrites(expiries, result, stored, remote);
 
-        // 4. Store the record and the row. No version is left if a forgotten tombstone covers all that was sent.
+        // 4. Store the record and the row. No version is left if the sender has only a delete that is forgotten here.
         var hasNoVersion = result.Newest is null;
         if (hasNoVersion || (result.IsSame(local) && expiries.IsSame(stored.Expiries)))
         {
@@ -221,8 +223,7 @@ internal readonly partial struct RowMerge(
         // Any change of the versions gives the row a new revision, even if the newest stays: If-Match must notice it.
         if (lease != currentLease || !result.Versions.SequenceEqual(before.Versions))
         {
-            // The content is copied, because a slice would keep all other versions in memory until the transaction
-            // ends.
+            // The content points into a whole record. Without a copy, the transaction would keep all of that in memory.
             rows.Put(table.Name, key.Span, SystemTables.ContentType, newest.Content.ToArray(), lease);
         }
     }

@@ -35,7 +35,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     private const byte FormatWithExpiries = 3;
     private const byte FormatWithAgreed = 4;
 
-    /// <summary>When its versions expire.</summary>
+    /// <summary>When its versions expire. It also lists the row's expired writes, each with its deadline.</summary>
     public Expiries Expiries { get; init; } = Expiries.None;
 
     /// <summary>
@@ -44,9 +44,9 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public ulong Sender { get; init; }
 
     /// <summary>
-    /// The stamps of the concurrent versions that this merge dropped because a later one has the same value, which is
-    /// no conflict. A site that got the writes in another order may have stored them as lost. So it is sent a
-    /// <see cref="SiteChangeKind.Replaced"/> change for each, which drops it there. The list itself is never sent.
+    /// The stamps of the concurrent versions that the merge which wrote this record dropped, because a later one has
+    /// the same value. A site that got the writes in another order may have stored them as lost. So that site is sent
+    /// a <see cref="SiteChangeKind.Replaced"/> change for each stamp. The list itself is never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
@@ -59,7 +59,6 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
     public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
 
-    // Whether any version is not a delete.
     private bool HasValue => Versions.Versions.Any(static version => !version.IsDelete);
 
     /// <summary>The <see cref="Sender"/> of a stored record, without reading the rest.</summary>
@@ -210,7 +209,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     }
 
     /// <summary>
-    /// Whether another record of the row has anything that this one lacks: a write, a version, or a later expiry.
+    /// Whether another record of the row has anything that this one lacks: a write, a version, or a later expiry. A
+    /// link asks this before it proposes a change, so the answer must follow what <c>RowMerge</c> would do.
     /// </summary>
     public bool Lacks(SharedRecord other)
     {

@@ -9,8 +9,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Reads and writes the metadata of shared rows. Each row has a <see cref="SharedRecord"/> in <c>$versions</c>, and its
-/// open conflict and lost versions are in <c>$conflicts</c>. Both are keyed by the table's name and the row's key. A
-/// row without a record is from before the table was shared.
+/// lost versions are in <c>$conflicts</c>. A row with several versions also has an entry there: its open conflict. All
+/// keys begin with the table's name and the row's key. A row without a record is from before the table was shared.
 /// </summary>
 public static class SharedRows
 {
@@ -20,7 +20,8 @@ public static class SharedRows
     /// <summary>Rows from before the sharing have this time, so that any later write wins.</summary>
     private const long BeforeSharing = 1;
 
-    /// <summary>A row key is used verbatim up to this length. A longer one is cut, and its hash is appended.</summary>
+    // A row key is used verbatim up to this length. A longer one is cut, and its hash is appended. So even the key of a
+    // lost version, with the table's name and a stamp, stays within the 1,024 bytes of a key.
     private const int MaxVerbatimKeyLength = 800;
 
     /// <summary>
@@ -49,8 +50,6 @@ public static class SharedRows
         };
 
     /// <summary>All versions of a row in a read view.</summary>
-    /// <param name="rows">The view.</param>
-    /// <param name="revision">The revision to read at.</param>
     /// <param name="baseOrigin">The origin of the table's rows from before the sharing.</param>
     public static SharedRecord Read(
         IRowReader rows,
@@ -116,7 +115,8 @@ public static class SharedRows
 
     /// <summary>
     /// Whether a key of <c>$conflicts</c> is that of a lost version, rather than of an open conflict. It is if a zero
-    /// byte starts the stamp's suffix, and that is not the first zero byte, which ends the table's name.
+    /// byte starts the stamp's suffix, and that is not the first zero byte, which ends the table's name. A row's own
+    /// key has no zero byte.
     /// </summary>
     public static bool IsLostVersionKey(ReadOnlySpan<byte> key) =>
         key.Length > LostSuffixLength
@@ -200,7 +200,6 @@ public static class SharedRows
     }
 
     /// <summary>Stores a version that lost.</summary>
-    /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null to record none.</param>
     /// <param name="copiedFrom">The id of the site from whose copy of the table it comes; 0 for none.</param>
     /// <returns>False if it was stored already.</returns>

@@ -27,7 +27,7 @@ internal sealed class SharedTable(string name)
 
     private VersionVector? _forgotten;
 
-    /// <summary>The part of <see cref="_forgotten"/> that has not ended; null until it is needed.</summary>
+    /// <summary>Caches <see cref="_forgotten"/> without its ended origins; null until it is needed.</summary>
     private VersionVector? _forgottenNotEnded;
 
     public string Name => name;
@@ -54,7 +54,7 @@ internal sealed class SharedTable(string name)
     /// <summary>The homes of its rows; null if all sites may write.</summary>
     public RowHomes? Homes { get; private init; }
 
-    /// <summary>Whether this site must catch up with the others before it writes the rows whose home it is.</summary>
+    /// <summary>Whether this site is a blocked home: it must catch up before it writes the rows of that home.</summary>
     public bool IsCatchingUp { get; private init; }
 
     /// <summary>
@@ -92,7 +92,6 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
-            // The member "held" is present while the writes of this site are held back.
             IsCatchingUp = hasSharing && sharing.TryGetProperty("held", out _),
             BaseOrigin = hasSharing ? SiteNames.ParseOrigin(sharing.GetProperty("base").GetString()!) : 0,
         };
@@ -141,6 +140,7 @@ internal sealed class SharedTable(string name)
     /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
     public void Forget(Overlay rows, SharedTables shared, VersionVector seen)
     {
+        // Older merge rules store even an unchanged vector, and have no limit. Their entries must keep that effect.
         if (shared.UsesRulesV4 && Forgotten(rows).Covers(seen))
         {
             return;
@@ -162,6 +162,7 @@ internal sealed class SharedTable(string name)
         );
     }
 
+    // The newest page format that a site accepts, by its row in $sites. A site without a row gets 0: it accepts none.
     private static int PageFormatOf(Overlay rows, string site)
     {
         if (rows.Find(SystemTables.Sites, Encoding.UTF8.GetBytes(site)) is not { } row)

@@ -5,17 +5,16 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// The state machine's cache of which tables are shared with other sites, and of this site's name and origin (its id in
-/// stamps). It is updated whenever their rows in the system tables change.
+/// stamps). <c>EntryApplication</c> fills it from the system tables, and reports each later change of their rows.
 /// </summary>
 internal sealed class SharedTables
 {
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
     private string? _name;
 
-    /// <summary>How many conflicts their rows have.</summary>
+    /// <summary>The counts of conflicts and lost versions in all shared tables.</summary>
     public ConflictCounts Conflicts { get; } = new();
 
-    /// <summary>Whether any table is shared.</summary>
     public bool Any => _tables.Count > 0;
 
     /// <summary>The name of this cluster's site; null before it has one.</summary>
@@ -24,7 +23,10 @@ internal sealed class SharedTables
     /// <summary>The id of this site, or the spare origin that temporarily replaces it; 0 before it has one.</summary>
     public ulong Origin { get; private set; }
 
-    /// <summary>Whether <see cref="Origin"/> is a spare origin.</summary>
+    /// <summary>
+    /// Whether <see cref="Origin"/> is a spare origin. If so, <c>OriginLimit</c> rejects a write that would add it to a
+    /// row's full version vector, and the writer must wait until the site has returned to its usual origin.
+    /// </summary>
     public bool UsesSpareOrigin { get; private set; }
 
     /// <summary>
@@ -63,7 +65,6 @@ internal sealed class SharedTables
             : null;
     }
 
-    /// <summary>Whether a table is shared.</summary>
     public bool Has(ReadOnlySpan<byte> table) => Any && Find(table) is not null;
 
     /// <summary>The origin in the stamps of this cluster's writes of a table.</summary>
@@ -135,7 +136,8 @@ internal sealed class SharedTables
             var origin = UsesSpareOrigin ? spare : json.RootElement.GetProperty("id");
             Origin = SiteNames.ParseOrigin(origin.GetString()!);
 
-            // A spare origin that has become the usual one is never given up, so no write may wait for that.
+            // If a return is unsafe, the site makes its spare origin the usual one. No return follows, so OriginLimit
+            // would reject writes forever. Entries under older merge rules keep that effect.
             var isUsual =
                 json.RootElement.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin.GetString());
             UsesSpareOrigin &= !(UsesRulesV4 && isUsual);

@@ -17,7 +17,10 @@ public enum SiteChangeKind : byte
     /// <summary>The record has all versions of a row.</summary>
     Row = 1,
 
-    /// <summary>The record has one version that lost a conflict. It is stored as lost.</summary>
+    /// <summary>
+    /// The record has one version that lost a conflict, which is stored as lost. A page uses this kind for a table copy
+    /// and for the sender's log alike. The receiving link may turn the latter into <c>JustLost</c>.
+    /// </summary>
     Lost = 2,
 
     /// <summary>
@@ -34,8 +37,8 @@ public enum SiteChangeKind : byte
     JustLost = 75,
 
     /// <summary>
-    /// The record has the version vector of another site's forgotten tombstones. It occurs only in a cluster's own
-    /// entries.
+    /// The record has the version vector of another site's forgotten tombstones, which is added to the table's own.
+    /// Unlike <c>Forget</c>, it removes no tombstone. It occurs only in a cluster's own entries.
     /// </summary>
     Forgotten = 76,
 
@@ -79,7 +82,6 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     private const int BytesBeforeName = 2;
     private const int RecordLengthBytes = sizeof(uint);
 
-    /// <summary>Ends a transaction.</summary>
     public static SiteChange Commit { get; } = new(SiteChangeKind.Commit, "", default);
 
     /// <summary>Appends this change to an encoded list.</summary>

@@ -12,7 +12,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// Example: a concurrent version from site B arrives at A, and is older than the one that A has. The row's newest
 /// version is still A's, but the change is reported as one by B.
 /// </remarks>
-/// <param name="rows">The view.</param>
+/// <param name="rows">The view of one <c>ChangeIterator</c>, which calls <c>Of</c> for its changes.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
     // Whether this cluster has its own row in $sites. If not, it shares no table.
@@ -25,7 +25,7 @@ internal sealed class WritingSites(IRowReader rows)
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
     public string? Of(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, long revision)
     {
-        // No site is reported for the system tables, or for the built-in table kv.
+        // The system tables and the built-in table kv can't be shared.
         if (!_isSite || SystemTables.IsSystem(table) || table.SequenceEqual("kv"u8))
         {
             return null;
@@ -118,7 +118,7 @@ internal sealed class WritingSites(IRowReader rows)
         return LatestOrigin(candidates.Where(IsRemote), after);
     }
 
-    /// <summary>The origin for a row that had no record, because it is new or from before the sharing.</summary>
+    /// <summary>The origin for a row without an earlier record: new, from before the sharing, or compacted.</summary>
     private static ulong OriginOfFirstRecord(SharedRecord record, SiteNames names)
     {
         var after = record.Versions;

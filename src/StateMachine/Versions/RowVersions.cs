@@ -86,7 +86,8 @@ public sealed class RowVersions
     {
         if (Merged is not null || other.Merged is not null)
         {
-            // A side that is not in merged form has no writes yet.
+            // A side that is not in merged form counts as having no writes. So RowMerge does not come here: it first
+            // converts a row from before the sharing, and then merges the two MergedRows.
             if (Merged is null)
             {
                 return other;
@@ -106,7 +107,7 @@ public sealed class RowVersions
             if (other.Find(version.Stamp) is { } sameWrite)
             {
                 // One write can have two forms: with its value, and without it where it has expired. All replicas keep
-                // the greater form in the order of versions, so that they agree.
+                // the greater form, so that they agree: a delete beats a value, and otherwise the greater bytes win.
                 kept.Add(version >= sameWrite ? version : sameWrite);
             }
             else if (!other.Seen.Has(version.Stamp))

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>
 /// An immutable version vector: for each origin (a writer's id), the highest write number that was seen. It covers all
-/// earlier writes of that origin too.
+/// earlier writes of that origin too. A write's number is its time (<c>Stamp.At</c>), so the numbers have gaps.
 /// </summary>
 /// <remarks>
 /// For example, {A: 5, B: 2} covers A's writes up to number 5 and B's up to number 2. Neither it nor {A: 4, B: 3}

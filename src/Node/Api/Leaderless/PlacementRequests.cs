@@ -102,7 +102,8 @@ internal static class PlacementRequests
         );
 
     /// <summary>
-    /// Accepts the loss of unreachable disks: the leader continues with those that respond, and then compares them.
+    /// Accepts the loss of unreachable disks: the leader continues with those that respond, and then compares them. The
+    /// comparison reads the whole table, so only the client's disconnect cancels the work, and no deadline does.
     /// </summary>
     public static ValueTask AcceptLossAsync(RequestContext request, Table table) =>
         RunOnLeaderAsync(
@@ -205,7 +206,6 @@ internal static class PlacementRequests
             _ => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
         };
 
-    // The error for a table that is missing or not placed; otherwise null.
     private static Problem? CheckPlaced(string name, Table? table) =>
         table switch
         {

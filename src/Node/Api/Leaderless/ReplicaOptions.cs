@@ -53,6 +53,7 @@ internal sealed class ReplicaOptions(string first)
         }
 
         rowOptions = new RowOptions(R: r, Sloppy: replicas?.Sloppy ?? (isStrict ? false : null), N: n);
+        // A read may have If-None-Match. A write may have no conditional header (Condition) at all.
         if (options.IfMatch is not null)
         {
             return ConditionNotSupported(HeaderNames.IfMatch);

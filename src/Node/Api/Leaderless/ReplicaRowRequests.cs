@@ -42,6 +42,7 @@ internal static partial class ReplicaRowRequests
         {
             Meter = request,
         };
+        // A read that names a consistency other than local may need more replicas than r, to overlap every write.
         var outcome = OverlappingRead.AppliesTo(request)
             ? await OverlappingRead.RowAsync(request, table, key, metered, deadline)
             : await request.Node.Leaderless!.Rows.ReadAsync(table, key, metered, deadline.Token);
@@ -62,6 +63,7 @@ internal static partial class ReplicaRowRequests
 
     /// <summary>
     /// Writes a row. If there is no key, it generates one; a retry is then rejected, because it could add a second row.
+    /// An import has a higher size limit, because patches and merges can grow a stored row beyond <c>--max-value</c>.
     /// </summary>
     public static ValueTask PutAsync(
         RequestContext request,
@@ -174,7 +176,6 @@ internal static partial class ReplicaRowRequests
         return ReplicaRejections.RejectContext(request);
     }
 
-    /// <summary>Builds the write that applies the steps.</summary>
     public static RequestedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
         new()
         {
@@ -188,8 +189,8 @@ internal static partial class ReplicaRowRequests
         };
 
     /// <summary>
-    /// Performs a write whose rights were already checked. A large write first waits for a permit, which limits how
-    /// many run at once.
+    /// Performs a write whose rights were already checked, also for <c>ReplicaTransaction</c>. A large write first
+    /// waits for a permit, which limits how many run at once.
     /// </summary>
     public static async ValueTask<RowOutcome> WriteAsync(
         RequestContext request,
@@ -302,6 +303,7 @@ internal static partial class ReplicaRowRequests
         string? generatedKey = null
     )
     {
+        // A token with a storage quota (maxBytes) may only delete, because no node knows the size of such a table.
         var isDelete = write is { Value: null, Steps: null };
         var forbidden =
             RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))

@@ -70,7 +70,8 @@ internal sealed class ReplicaScan(
             options,
             (quorum, stop) => pages.ReadAsync(table, remaining, query.Descending, quorum, stop),
             static read => read.Refusal,
-            // The headers are sent with the first page, so later ones must keep what they have promised.
+            // OverlappingRead may fall back to fewer replicas than a session read or a bounded one needs, and then sets
+            // Covers. That header goes out with the first page, so a later page may fall back only if Covers is set.
             mayWeaken: _page is null || request.Covers is not null,
             deadline
         );
@@ -80,7 +81,7 @@ internal sealed class ReplicaScan(
 
     /// <summary>Counts the page's rows that match the filter, and writes them if there is an output.</summary>
     /// <param name="output">Where the rows go; null if the request only counts them.</param>
-    /// <param name="revision">The revision to put into <see cref="Next"/>.</param>
+    /// <param name="revision">Only goes into the token. The table has no history to read at.</param>
     /// <returns>Whether another page must be fetched.</returns>
     public bool ConsumePage(RangeWriter? output, long revision)
     {
@@ -120,8 +121,8 @@ internal sealed class ReplicaScan(
         // A scan over many deleted rows ends early, if the client expects pages and can be given a token.
         if (_page.Rest is { } rest && _skipped >= MaxSkipped && ExpectsPages)
         {
-            // A token names the last key that was scanned. In ascending order, the rest starts at that key plus a zero
-            // byte, which is cut off again.
+            // A token names the last key that was scanned. In descending order, that key is the rest's exclusive end.
+            // In ascending order, the rest starts at that key plus a zero byte, which is cut off again.
             Next = new PageToken(revision, query.Hash, query.Descending ? rest.End : rest.Start[..^1]).ToString();
             return false;
         }

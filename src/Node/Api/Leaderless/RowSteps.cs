@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class RowSteps
 {
-    /// <summary>The names of the steps, in the order of their kinds.</summary>
+    /// <summary>The names of the steps. A name's index is its <c>StepKind</c>.</summary>
     public static readonly string[] Names = ["patch", "add", "addElement", "removeElement"];
 
     /// <summary>
@@ -55,7 +55,7 @@ internal static class RowSteps
         return null;
     }
 
-    /// <summary>Checks that the step's column exists and has the merge rule that the step needs.</summary>
+    /// <summary>Checks the column of any step but a patch: it must exist, and have the needed merge rule.</summary>
     public static ValidationError? Check(TableDefinition definition, RowStep step)
     {
         var rule = step.Kind == StepKind.Add ? ColumnRule.Sum : ColumnRule.Set;
@@ -80,7 +80,7 @@ internal static class RowSteps
     }
 
     /// <summary>
-    /// Returns the default row that additions start from if the row is missing; null if the row must exist.
+    /// The row that additions start from if the row is missing; null if the steps or the defaults can't create one.
     /// </summary>
     public static ReadOnlyMemory<byte>? DefaultsFor(
         TableDefinition definition,

@@ -50,7 +50,10 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         return new(marker, itemKeys.ConvertAll(static itemKey => itemKey.Key));
     }
 
-    /// <summary>Whether a write with the request's key was sent to another site before. It needs no body.</summary>
+    /// <summary>
+    /// Whether a single write with the request's key was sent to another site before. <c>HomeRequest</c> asks before it
+    /// reads the body: at the home, only such a retry needs <c>HomeWrite</c>.
+    /// </summary>
     public static bool WasSent(RequestContext request)
     {
         // The lookup uses only the key, so any hash will do.
@@ -65,6 +68,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
 
     /// <summary>
     /// Whether this site decided the write itself, while it was the home. A stored "not the home" is no decision.
+    /// <c>HomeWrite</c> asks this first, then looks for the marker, and for a retry queries the former homes.
     /// </summary>
     public bool WasDecidedLocally(NodeServices node)
     {

@@ -39,6 +39,7 @@ internal sealed partial class HomeWrite
                     )
                 ),
                 HomeOutcome.Done => RespondWhenReplicatedAsync(site, reply, before, deadline),
+                // The site has rejected the request, as for a missing row or an unmet condition.
                 _ => channel.RelayAsync(reply),
             }
         );
@@ -55,7 +56,7 @@ internal sealed partial class HomeWrite
     /// <summary>Waits until a write that the site has applied is here too, and responds with its local tag.</summary>
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
-        // A request that wrote nothing has nothing to wait for.
+        // WrittenRevision is 0 for a transaction or a batch that wrote nothing. Its response has no row's tag.
         var replicated =
             reply.WrittenRevision == 0
                 ? request.Node.Store.Applied.Revision

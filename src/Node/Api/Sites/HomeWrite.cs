@@ -150,8 +150,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         };
 
     /// <summary>
-    /// Serves the write locally. If this site is not the home, the write is rejected before it reaches the log: a
-    /// rejection by the log would be stored under the idempotency key, and outlast its cause.
+    /// Serves the write locally. A site that may not write the row only replays a stored outcome. It rejects any other
+    /// write before the log: the log would store the rejection under the idempotency key, where it outlasts its cause.
     /// </summary>
     private ValueTask RespondLocallyAsync()
     {
@@ -160,8 +160,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     }
 
     /// <summary>
-    /// Waits briefly while this site catches up with the others, as it does after it has just received a table, instead
-    /// of rejecting the request.
+    /// Waits briefly while the route has a rejection that should end soon (<c>IsCatchingUp</c>). This site is then a
+    /// blocked home, as after it has just received a table, or is still checking the claim of the sending site.
     /// </summary>
     private async ValueTask WaitForCatchUpAsync(Deadline deadline)
     {

@@ -29,8 +29,8 @@ internal sealed class SiteChanges(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(15);
 
     /// <summary>
-    /// How soon a page without changes follows a revision that sessions may wait for, such as one that came from the
-    /// requesting site. Each such page costs that site a log entry.
+    /// How soon a page without changes follows a shared change (<c>IsAwaited</c>), such as one from the requesting
+    /// site. A session there may wait for that revision. Each such page costs that site a log entry.
     /// </summary>
     private static readonly TimeSpan _awaitedDelay = TimeSpan.FromMilliseconds(100);
 
@@ -41,8 +41,8 @@ internal sealed class SiteChanges(
 
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
     /// <param name="revision">The revision to read at.</param>
-    /// <param name="after">The key after which the page starts.</param>
-    /// <param name="isDigest">Whether to send only the hash, which is enough for a comparison.</param>
+    /// <param name="after">The bookmark of the previous page; empty for the first page.</param>
+    /// <param name="isDigest">Whether to send only the hash, for a comparison, which needs no lost versions.</param>
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
         // The revision may be one that another node has applied, and this one has not yet.
@@ -89,9 +89,9 @@ internal sealed class SiteChanges(
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
         var firstRequested = from;
 
-        // The response stands for all polls together, so two parts of its head are collected across them. One is
-        // whether any revision did more than store a link's position. The other is the mark of the transaction just
-        // before the first requested revision, by which the requesting site notices a rollback of this one.
+        // The response stands for all polls together, so three parts of its head are collected across them. Moved says
+        // whether any revision did more than store a link's position. Before is the mark just before the first
+        // requested revision, by which the requesting site notices a rollback of this one. The third is IsAwaited.
         var hasPassedWrite = false;
         var markBeforeFirst = (LinkPosition?)null;
         var isAwaited = false;
@@ -198,7 +198,8 @@ internal sealed class SiteChanges(
 
         page = builder.ReadLog(from);
 
-        // A link that starts or resumes requests the echo, and may have missed or lost anything.
+        // The head has the list of returns only if the list has changed in the requested revisions. A link that starts
+        // or resumes requests the echo, and may have missed or lost anything, so it always gets the list.
         var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
         if (PageFeatures.Of(Format).Returns && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
         {
@@ -275,7 +276,8 @@ internal sealed class SiteChanges(
             );
         }
 
-        // Reading harms nobody, so a page does not wait for a pending verdict.
+        // The claim may show that the requester runs on a copy of the site's disks. Reading harms nobody, so a page is
+        // served while that check is still pending.
         return request.Node.Sites?.Claims.Judge(site, accepted.Options.Claim) == ClaimVerdict.Copy
             ? new Problem(ProblemCode.Conflict, SiteClaims.Explain(site))
             : null;

@@ -19,7 +19,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
     /// Its last layout (the owners of each partition); null for a table that all voters store.
     /// </param>
     /// <param name="timeoutForAll">How long to wait for all members.</param>
-    /// <returns>Whether a majority rejects the table.</returns>
+    /// <returns>Whether those majorities reject the table; false if the wait is cancelled before that.</returns>
     public async Task<bool> WaitAsync(
         long table,
         TableLayout? layout,
@@ -59,7 +59,10 @@ internal sealed class DropBarrier(LeaderlessServices services)
             rejections.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
     }
 
-    /// <summary>The owners of each partition. A table without a layout has one set of owners: the voters.</summary>
+    /// <summary>
+    /// The current owners of each partition, or the voters for a table without a layout. The next owners of a move are
+    /// left out, because a write needs its quorum among the current ones too.
+    /// </summary>
     private List<string[]> OwnerSetsOf(TableLayout? layout)
     {
         if (layout is null)

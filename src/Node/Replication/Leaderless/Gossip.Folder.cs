@@ -59,7 +59,8 @@ internal sealed partial class Gossip
 
     /// <summary>
     /// Whether another replica's state proves that this folder was rolled back past a sweep. It may then have rows that
-    /// were deleted since, and whose tombstones no replica has any more.
+    /// were deleted since, and whose tombstones no replica has any more. <c>FolderGuard</c> asks this for each frame
+    /// before <see cref="Receive"/>, which would raise the generation and so hide the rollback.
     /// </summary>
     /// <remarks>
     /// A sweep makes a generation the minimum only after every member has stored it. So if the received minimum is 8
@@ -123,10 +124,10 @@ internal sealed partial class Gossip
         }
     }
 
-    /// <summary>Merges the state of a folder that seemed to be from another history. Called under the lock.</summary>
+    /// <summary>Merges the state that <see cref="LoadStored"/> has held back. Called under the lock.</summary>
     private void AdoptStoredState(FolderMetadata former)
     {
-        // A node with an empty log learns the current id only after it has opened the folder. It may then match.
+        // The history may be the same after all: a node with an empty log learns the id after it has opened the folder.
         var isSameHistory = former.History == nodes.HistoryId;
 
         // The members of another history don't apply to this cluster, so only its sweep progress is taken over.
@@ -164,7 +165,7 @@ internal sealed partial class Gossip
             await local
                 .Open()
                 .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded]);
-            // Also record outside the folder that this node has served its tables, unlike those of a copied folder.
+            // The node lists its tables outside the folder too, to tell its own folder from one that was copied here.
             local.RecordHistory(history);
             _persisted = snapshot;
             _persistedHistory = history;

@@ -40,7 +40,6 @@ internal sealed partial class Gossip(
     /// <summary>Null until the first use. Changed under the lock.</summary>
     private volatile Snapshot? _current;
 
-    /// <summary>The newest state.</summary>
     public GossipState State => Newest().State;
 
     /// <summary>The newest state, encoded for a frame.</summary>
@@ -82,7 +81,7 @@ internal sealed partial class Gossip(
         return generation < (_current ?? Newest()).State.MinGeneration;
     }
 
-    /// <summary>Merges the state from another replica's frame.</summary>
+    /// <summary>Merges the state from another replica's frame, which <c>FolderGuard</c> has checked.</summary>
     public void Receive(GossipState received)
     {
         // Usually a frame has the same state as this node, and FolderGuard then passes this very object. That leaves
@@ -116,8 +115,8 @@ internal sealed partial class Gossip(
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
                 // The members have changed. A retried write asks a majority whether an earlier attempt has read the row
-                // (AttemptLog). That attempt may have read former members, so from now on the log responds "unknown"
-                // for all writes that started before this moment.
+                // (AttemptLog). That attempt may have read former members, so "no" proves nothing. This node therefore
+                // responds "unknown" for all writes that started before now.
                 local.Attempts.ResetHorizon();
             }
 

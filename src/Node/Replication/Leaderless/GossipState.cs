@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// The state that replicas of tables without a leader exchange in every frame (a batch of requests or responses): the
 /// members, and the progress of <see cref="TombstoneSweep"/>, which removes the tombstones of deleted rows. Each value
-/// only rises, so a node keeps the greatest that it has received.
+/// only rises, so a node keeps the greatest that it has received. Only the list <see cref="Losses"/> is emptied again.
 /// </summary>
 /// <remarks>
 /// For example, a frame with a row that was read in generation 4 is delayed. The row is deleted, and a sweep starts
@@ -73,7 +73,8 @@ internal sealed record GossipState(
             merged = merged with { Losses = AcceptedLoss.Union(Losses, other.Losses) };
         }
 
-        // This compares the values. Keeping the object lets callers detect a change by comparing references.
+        // Keeping the object lets callers detect a change by comparing references. The == compares the lists of losses
+        // by reference, which works because Union returns its first list if the second adds nothing.
         return merged == this ? this : merged;
     }
 

@@ -113,7 +113,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Removes tombstones that are no longer needed.</summary>
     public TombstoneSweep Sweep { get; }
 
-    /// <summary>Reclaims disk space.</summary>
     public SpaceReclaimer Reclaimer { get; }
 
     /// <summary>
@@ -161,7 +160,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics => _services.Metrics;
 
-    /// <summary>How many tables have no leader.</summary>
     public int TableCount => Tables.Leaderless.Count;
 
     /// <summary>
@@ -234,7 +232,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Whether a member has begun to hand off its partitions for its removal.</summary>
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);
 
-    /// <summary>Whether the cluster has a table without a leader.</summary>
     public bool HasTables => Tables.Leaderless.Count > 0;
 
     public async ValueTask DisposeAsync()
@@ -280,7 +277,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         await sent.WaitAsync(_shutdownTimeout, _services.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Called when the log has created, changed or dropped a table, or changed a layout.</summary>
+    /// <summary>Called at the start, and when the log creates, changes or drops a table, or changes a layout.</summary>
     private void OnDefinitionsChanged()
     {
         // A folder that exists without any table needs the maintenance too, which removes the rows of dropped tables.

@@ -33,7 +33,10 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>Where the leader writes layouts; null where this node never leads.</summary>
     public IPlacementLog? Log { get; init; }
 
-    /// <summary>Waits until this node has applied all that is committed, and returns whether it has.</summary>
+    /// <summary>
+    /// Waits until this node has applied all that is committed, and returns whether it has. With null, the node does
+    /// not look for tables in its folder that a recovery has lost (<c>LostTables</c>).
+    /// </summary>
     public Func<CancellationToken, Task<bool>>? CatchUp { get; init; }
 
     /// <summary>

@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
 /// that responds, so it needs no disk space and can start sending at once. Tombstones are left out: a restore starts
-/// from a single replica, so no other one could bring a deleted row back.
+/// from a single replica, so no other one could bring a deleted row back. A backup calls <c>StartAsync</c>, and then
+/// either <c>ReadAsync</c> or, for an older format, <c>SaveAsync</c>.
 /// </summary>
 internal sealed class ReplicaBackup : IReplicaRows
 {
@@ -62,8 +63,6 @@ internal sealed class ReplicaBackup : IReplicaRows
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
     /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
-    /// <param name="pages">Reads pages from the replicas.</param>
-    /// <param name="server">Sends requests to any replica.</param>
     /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
@@ -184,7 +183,7 @@ internal sealed class ReplicaBackup : IReplicaRows
 
     /// <summary>
     /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
-    /// that a silent node causes no delay.
+    /// that a silent node does not delay the start. <c>ReadAsync</c> waits for the rest, to find the slowest clock.
     /// </summary>
     private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
     {
@@ -238,8 +237,8 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// A quorum read leaves the local replica out if it is a learner's or incomplete. It may still be the only one with
-    /// a row, so this adds its page. If the read did include it, merging it twice does no harm.
+    /// A quorum read leaves the local replica out if it is a learner's or incomplete. That replica may still be the
+    /// only one with a row, so this adds its page. Some reads include a newcomer's page, and merging twice is harmless.
     /// </summary>
     private void AddLocalPageIfMissing(List<ReplicaPage> pages, Table table, StorageKeyRange range)
     {

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Sends requests to the replicas on other nodes. It has one <see cref="ReplicaQueue"/> for each node and channel,
-/// which batches the requests into frames. Reads, writes and background work each have their own channel (connection),
-/// so that they don't delay each other. The constructor's arguments are only passed on to the queues.
+/// which batches the requests into frames. Reads (<c>CopyReads</c>), writes (<c>CopyWrites</c>) and background work
+/// (<c>CopyComparisons</c>) each have their own channel (connection), so that they don't delay each other.
 /// </summary>
 internal sealed class ReplicaPeers(
     IReplicaNodes nodes,
@@ -31,7 +31,7 @@ internal sealed class ReplicaPeers(
                 new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory)
             );
 
-    /// <summary>The window that all comparisons with a node share.</summary>
+    /// <summary>The limit on the pages that all comparisons with a node together have in flight.</summary>
     public PageWindow WindowTo(string node) =>
         _windows.GetOrAdd(node, _ => new PageWindow(() => QueueTo(node, PeerChannel.CopyComparisons).RoundTrip, time));
 

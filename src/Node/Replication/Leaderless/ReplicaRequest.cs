@@ -77,7 +77,7 @@ internal enum ReplicaRequestKind : byte
     /// </summary>
     AnnounceRetry = 19,
 
-    /// <summary>Returns where its first pages of a key range end. It needs protocol 9.</summary>
+    /// <summary>Returns where its first pages of a key range end. It needs version 9 of the peer protocol.</summary>
     Split = 20,
 }
 
@@ -86,10 +86,11 @@ internal enum ReplicaRequestKind : byte
 /// <param name="StorageKey">The row's storage key: its partition's id, followed by its key.</param>
 /// <param name="Argument">
 /// A number whose meaning depends on the kind. For a read or a comparison, it is the hash of what the sender already
-/// has. For a write, it is the sweep generation in which its record was read (see <see cref="TombstoneSweep"/>).
+/// has. For a write, it is the sweep generation in which its record was read (see <see cref="TombstoneSweep"/>). For
+/// the other kinds, see their cases in <c>ReplicaServer</c>.
 /// </param>
 /// <param name="Record">
-/// The record to merge, the end of the range to compare, or another payload of the kind; may be empty.
+/// A payload, despite its name: a write's record, the end of a range, or the attempt that a read is for; may be empty.
 /// </param>
 internal readonly record struct ReplicaRequest(
     ReplicaRequestKind Kind,

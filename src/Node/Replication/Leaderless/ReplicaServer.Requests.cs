@@ -70,7 +70,6 @@ internal sealed partial class ReplicaServer
         switch (request.Kind)
         {
             case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareDescending:
-                // Compare the sender's hash of a key range with the rows here.
                 return ReplicaPage.RespondToCompare(replica, request);
             case ReplicaRequestKind.Split:
                 return ReplicaPage.RespondToSplit(replica, request);
@@ -120,7 +119,7 @@ internal sealed partial class ReplicaServer
     /// <summary>Returns the first keys of a range whose rows have several versions.</summary>
     private static ReplicaResponse ListConflicts(LocalReplica replica, in ReplicaRequest request, StorageKeyRange range)
     {
-        // A placed table's keys are spread over its partitions, so all are searched. The argument is their number.
+        // A placed table's keys are spread over its partitions, so all are searched. Argument is the partition count.
         var keys = StorageKeys.IsPlaced(StorageKeys.PartitionOf(request.StorageKey))
             ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
             : replica.Conflicts.FindFirst(replica, range, ReplicaPage.MaxRows);
@@ -147,7 +146,7 @@ internal sealed partial class ReplicaServer
                     : transition.Prepare(services.Gossip.Membership);
         }
 
-        // Start the comparisons that are due, because they make this replica ready. The response Same means yes.
+        // The due comparisons make this replica ready. No response kind means "ready", so Same stands for it.
         wakeMaintenance();
         return isReady ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
     }

@@ -23,7 +23,8 @@ internal sealed partial class ReplicaServer(
 )
 {
     /// <summary>
-    /// The maximum bytes of records in one response frame. The sender repeats the requests that don't fit.
+    /// The maximum bytes of records in one response frame. Another node's <c>ReplicaQueue</c> repeats the requests that
+    /// don't fit. This node's own requests have the same limit, and <c>RequestAsync</c> returns null beyond it.
     /// </summary>
     private const long MaxResponseBytes = 2 << 20;
 
@@ -73,6 +74,7 @@ internal sealed partial class ReplicaServer(
             return null;
         }
 
+        // The sender is this disk, which IsBlocked checks already.
         var responses = await ServeAsync([.. requests], abandonedTables: []);
 
         // Callers check which disk has responded. These responses came in no frame, so add this disk's id here.

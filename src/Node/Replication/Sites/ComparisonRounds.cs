@@ -9,7 +9,8 @@ internal sealed record ComparisonSchedule(TimeSpan Period, Func<long> RequestedR
 /// <remarks>
 /// Each comparison has a number, its round. When site A starts round 5, B sees that number in the next page head from
 /// A, and runs round 5 in the other direction. The local row about the other site has the last round that this site has
-/// started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>).
+/// started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>), which the last step
+/// of a <c>SiteComparison</c> stores. Here <c>site</c> is that row.
 /// </remarks>
 internal sealed partial class ComparisonRounds(
     LocalSite local,
@@ -30,7 +31,7 @@ internal sealed partial class ComparisonRounds(
     /// <summary>Runs one step of a comparison, if one is due.</summary>
     /// <param name="head">The head of the page of changes that was just applied.</param>
     /// <param name="followed">The tables whose initial copy is complete. Only those are compared.</param>
-    /// <returns>Whether it has started a round. Its first step follows the next page, which must not wait.</returns>
+    /// <returns>Whether it has started a round. The link then requests the next page without a long poll.</returns>
     public async Task<bool> AdvanceAsync(
         OwnSite self,
         SiteRow site,
@@ -47,7 +48,8 @@ internal sealed partial class ComparisonRounds(
             return false;
         }
 
-        // What follows stores the row with the position at this page's end, and must never move the position back.
+        // Next is the first revision after the page. The code below stores pageEnd as the link's position, which must
+        // never move back.
         var pageEnd = head.Next - 1;
         if (pageEnd < site.Position)
         {

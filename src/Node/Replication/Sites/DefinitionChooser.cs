@@ -11,9 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>
 /// Example: <c>orders</c> has the sites A and B, so A is its owner. When A adds a column, its edition rises from 1 to
 /// 2, and B adopts that definition from the next page. If B has meanwhile forced a different change, both have edition
-/// 2, and the link waits until an operator makes the definitions equal.
+/// 2, and the link skips the table until an operator makes the definitions equal.
 /// </remarks>
-/// <param name="local">This cluster.</param>
 internal sealed class DefinitionChooser(LocalSite local)
 {
     /// <summary>
@@ -194,7 +193,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// </summary>
     private bool IsOwnerDroppedByMistake(DefinitionPair pair, Table localTable, PageHead head)
     {
-        // Every release after 0.2.0 sends this list, even if it is empty.
+        // Every release after 0.2.0 sends SharedWithOthersOnly, even if it is empty. Its content is irrelevant here.
         var runsOldestRelease = head.SharedWithOthersOnly is null;
         var dropsOwner = pair.IsRemoteNewer && !pair.Remote.Sites.Contains(pair.LocalOwner);
         return runsOldestRelease && dropsOwner && IsFollowed(localTable, pair.LocalOwner);
@@ -261,8 +260,8 @@ internal sealed class DefinitionChooser(LocalSite local)
         public bool IsRemoteNewer => Remote.Sharing.Edition > Local.Sharing.Edition;
 
         /// <summary>
-        /// The remote definition with the given sites and edition. <c>Sharing</c> is this site's own state, and stays.
-        /// So do the homes: <c>DefinitionSync</c> adopts those later, once the writes of a former home have arrived.
+        /// The remote definition with the given sites and edition. The rest of <c>Sharing</c> is this site's own state,
+        /// and stays. So do the homes: <c>DefinitionSync</c> adopts those once a former home's writes have arrived.
         /// </summary>
         public TableDefinition AdoptRemote(ImmutableArray<string> sites, long edition) =>
             Remote with

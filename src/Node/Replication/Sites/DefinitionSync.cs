@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Replication.Sites;
 /// only reported, and the link continues with the others. Its position then passes that table's changes, so it stops
 /// following the table first, and copies it again once the fault has ended.
 /// </remarks>
-/// <param name="local">This cluster.</param>
 internal sealed class DefinitionSync(LocalSite local)
 {
     private readonly RemoteDefinitions _remoteDefinitions = new();
@@ -55,7 +54,8 @@ internal sealed class DefinitionSync(LocalSite local)
             }
             catch (LinkException fault) when (ConcernsOneTable(fault) && copy is not null)
             {
-                // The entry keeps the local sharing, so that the other site can end the fault by leaving the table.
+                // Only a copied table throws. Silenced stops following it, but keeps the local sharing's id, which
+                // Departures needs if the other site ends the fault by leaving. The retry then reports the fault.
                 stillCopied = stillCopied.Replace(copy, copy.Silenced());
             }
         }

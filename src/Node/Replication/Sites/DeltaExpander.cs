@@ -9,7 +9,7 @@ internal sealed class MissingBaseException() : Exception("the base of a delta is
 /// <summary>
 /// Turns the deltas of one page back into whole records, before they are validated and enter the log. A delta
 /// (<see cref="RecordDelta"/>) saves bandwidth for a large row: it has only the difference from an earlier record of
-/// that row, its base.
+/// that row, its base (unrelated to a sharing's base origin). The link creates one expander for each page.
 /// </summary>
 /// <remarks>
 /// Example: site B changes one column of a large row twice, and sends both writes in one page. The first delta's base
@@ -34,7 +34,7 @@ internal sealed class DeltaExpander
     private readonly Dictionary<(string Table, string Key), ReadOnlyMemory<byte>> _earlierInPage = [];
     private long _rememberedBytes;
 
-    /// <summary>Whether the page has had a delta so far.</summary>
+    /// <summary>Whether the page has had a delta. If such a page fails, the link requests it with whole rows.</summary>
     public bool HasSeenDelta { get; private set; }
 
     /// <summary>Takes the page's next change, and returns it with its whole record.</summary>
@@ -98,6 +98,7 @@ internal sealed class DeltaExpander
             }
 
             yield return stored.Value;
+            // Just before this record was written, the row still had the previous one.
             revision = stored.Revision - 1;
         }
     }

@@ -17,14 +17,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// has an entry for each table that was copied from there. Say A shares <c>orders</c> under the id A1 (the sharing's
 /// <c>Base</c>), and B under B1. Then A's entry is:
 /// <code>
-///                              LocalBase  RemoteBase  SilencedBase
-/// while A follows the table    A1         B1          0
-/// while B is silent about it   0          B1          A1
+///                                        LocalBase  RemoteBase  SilencedBase
+/// while A follows the table              A1         B1          0
+/// while B is silent about it             0          B1          A1
+/// while the two definitions don't fit    0          B1          A1   (set by DefinitionSync)
+/// once A has skipped its changes         0          B1          0    (set by PageApplier)
 /// </code>
-/// The entry is removed once the reason is known.
+/// Only the head tells the two middle states apart: a silent site does not advertise the table. The entry is removed
+/// once the reason for a departure is known.
 /// </para>
 /// </remarks>
-/// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
 {
     /// <summary>
@@ -103,6 +105,7 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
+        // IsImplied: a definition there omitted "sites", maybe by mistake. If the sharing ends here, doctor warns too.
         var isImplied = head.LeftTables?.Any(left => left.Name == table.Name && left.IsImplied) == true;
         _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), isImplied, stop);
         return true;
@@ -111,8 +114,6 @@ internal sealed class Departures(LocalSite local)
     /// <summary>
     /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
     /// </summary>
-    /// <param name="current">The current definition.</param>
-    /// <param name="self">This site's name.</param>
     /// <param name="remoteSite">The other site's name.</param>
     /// <param name="remoteBase">The id (base origin) of its sharing of the table.</param>
     /// <param name="head">The head of its page.</param>
@@ -170,7 +171,9 @@ internal sealed class Departures(LocalSite local)
     private static TableDefinition? DefinitionIfReasonUnknown(TableDefinition current, bool areOthersSilent) =>
         areOthersSilent ? SitesDefinition.Unshared(current) : null;
 
-    /// <summary>The table of a copy, if it still has the same sharing here, and that still names the site.</summary>
+    /// <summary>
+    /// The table of a copy, if the entry has the id of its current sharing, which still names the site.
+    /// </summary>
     private Table? FindTableStillSharedWith(SiteRow site, CopiedTable copy)
     {
         if (local.FindTable(copy.Table) is not { } table)
@@ -228,7 +231,8 @@ internal sealed class Departures(LocalSite local)
 
     /// <summary>
     /// The sending side of <see cref="HandleLeftBeforeCopyAsync"/>: lists the tables that this site has copied from
-    /// another site and no longer shares, for the head of a page to that site; null for none.
+    /// another site and no longer shares, for the head of a page to that site; null for none. <c>IsImplied</c> says
+    /// that a definition ended the sharing by omitting <c>sites</c>. The flag serves only for a warning.
     /// </summary>
     /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>

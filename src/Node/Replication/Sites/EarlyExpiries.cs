@@ -79,9 +79,9 @@ internal static class EarlyExpiries
             return 0;
         }
 
-        // A revoked lease leaves the same tombstone as an expired one, so the time must tell them apart. With an
-        // original deadline of 10:05:00, a tombstone at 10:04:59 or later is an expiry, because the other site's clock
-        // may be a second ahead. One at 10:02 means that a client there has revoked the lease, and the row must go.
+        // A revoked lease leaves the same tombstone as an expired one, so the time of arrival must tell them apart.
+        // With an original deadline of 10:05:00, an arrival from 10:04:59 on is an expiry, because the other site's
+        // clock may be a second ahead. One at 10:02 means that a client there has revoked the lease, so the row goes.
         var originalDeadline = ExpiryLeases.StoredExpiry(id, lease).Deadline;
         var isExpiry = originalDeadline <= local.Now + UsualClockOffset;
         return isExpiry ? id : 0;
@@ -154,7 +154,7 @@ internal static class EarlyExpiries
     // Whether a revision was written before this node's term as the leader.
     private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
     {
-        // The revision is compacted, so compare it with the one that this node had applied when it became the leader.
+        // A compacted revision has no known term. LeaderSince is what this node had applied when it became the leader.
         if (revision < rows.OldestRevision)
         {
             return revision <= local.LeaderSince();

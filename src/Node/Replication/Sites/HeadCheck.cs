@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Reacts to what a page's head reveals, before a link applies any of the page's changes. A site takes a new id when it
 /// is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id, so the
-/// links to it then start over.
+/// links to it then start over. <c>cursor</c> is the link's position in memory, which may be ahead of the stored one.
 /// </summary>
 internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
 {
@@ -13,14 +13,13 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     /// <param name="self">This site.</param>
     /// <param name="storedOther">What this site has stored about the other one.</param>
     /// <param name="head">What the other site reports now.</param>
-    /// <param name="stop">Cancels the writes.</param>
     /// <returns>
     /// Whether it has written something. The link must then drop this page, and continue from the new state.
     /// </returns>
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
-        // 1. This site was rolled back: the other knows of a transaction or a run that this history lacks.
+        // 1. This site was rolled back or has stranded writes: the other knows a transaction or run that it lacks.
         if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
         {
             LogSetBack(log, storedOther.Name);
@@ -147,7 +146,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
 
     /// <summary>
     /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
-    /// tables are then copied again.
+    /// tables are then copied again. <c>SiteLink</c> calls this too, when an initial copy meets such a compaction.
     /// </summary>
     public async Task RestartAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
     {

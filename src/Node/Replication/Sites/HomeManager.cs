@@ -15,13 +15,15 @@ namespace RaftCluster.Node.Replication.Sites;
 /// state.
 /// </para>
 /// </summary>
-/// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
 /// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
 /// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
-    /// <summary>Blocks writes to the rows whose home this site is, because it may have lost some.</summary>
+    /// <summary>
+    /// Blocks this site's writes after a restore, a rollback, or a restart with <c>--strict-homes</c>. Every table with
+    /// homes gets the flag, which affects only the rows whose home this site is.
+    /// </summary>
     public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
     {
         // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
@@ -38,7 +40,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
 
     /// <summary>
     /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
-    /// up with all others.
+    /// up with all others. <c>SiteService</c> calls this at every poll on the leader.
     /// </summary>
     public async Task UnblockAndTakeOverAsync(CancellationToken stop)
     {

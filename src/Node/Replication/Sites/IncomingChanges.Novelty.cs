@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// The part of the checks on another site's changes that tells whether a change adds anything to the local rows. One
-/// that does not is kept out of the Raft log, and is no difference in a comparison.
+/// The part of the checks on another site's changes that tells whether a change adds anything to the local rows. The
+/// callers keep other changes out of the Raft log, which only saves work. A comparison counts new rows as differences.
 /// <para>
 /// A change is either a row's record, which is compared with the one in <c>$versions</c>, or is about a lost version,
 /// which is compared with the one in <c>$conflicts</c>. <c>stored.Lacks(incoming)</c> tells whether merging the
@@ -77,7 +77,7 @@ internal static partial class IncomingChanges
         }
 
         // The other site may still list origins that this one has folded into the table's vector (Forgotten). They
-        // would look new, so they are taken out first.
+        // would look new, so they are taken out first. Under merge rules that don't fold, nothing is taken out.
         incoming = EndedOrigins.WithoutFolded(
             incoming,
             stored.Versions.Seen,

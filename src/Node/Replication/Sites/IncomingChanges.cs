@@ -105,7 +105,8 @@ internal static partial class IncomingChanges
 
     /// <summary>
     /// Sites send a row's versions, a lost version (<c>CopiedLost</c> if the sender has it from a third site's table
-    /// copy), or the removal of a lost version (<c>Replaced</c>). The other kinds of row changes are local ones.
+    /// copy), or the removal of a lost version (<c>Replaced</c>). <c>IncomingPage</c> has handled <c>Commit</c>,
+    /// and turned each <c>Delta</c> into a <c>Row</c>. The remaining kinds occur only in a cluster's own entries.
     /// </summary>
     private static bool IsKindThatSitesSend(SiteChangeKind kind) =>
         kind is SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced;
@@ -131,7 +132,7 @@ internal static partial class IncomingChanges
         return row.Merged is null || table.Definition.Conflicts == ConflictRule.Merge;
     }
 
-    /// <summary>Whether a vector has the placeholder origin of a resolution.</summary>
+    /// <summary>Whether a vector has the placeholder origin that a resolution has until its entry is applied.</summary>
     private static bool HasUnstampedWrite(VersionVector seen) => seen.HasOrigin(SharedRecord.Unstamped);
 
     private static void ThrowIfTooFarAhead(string table, SharedRecord record, long now, IRowReader rows)

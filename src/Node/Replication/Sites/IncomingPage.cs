@@ -114,12 +114,11 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             return;
         }
 
-        // This throws if the change is invalid.
         var record = IncomingChanges.ParseAndValidate(change, table, now, rows);
         MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
 
-        // With more than two sites, the change may have arrived over another link already. With two, it can't have, so
-        // the read of the local row is saved.
+        // With more than two sites, the change may have arrived over another link already. With two, only an echo or a
+        // repeated page has known changes. Merging those again is harmless, so the read of the local row is saved.
         var isOnlyLink = table.Definition.Sites.Length == 2;
         if (isOnlyLink || IncomingChanges.IsNew(rows, table, change.Kind, record))
         {

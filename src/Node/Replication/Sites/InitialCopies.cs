@@ -18,7 +18,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
     private TableTransfer? _transfer;
 
-    /// <summary>The tables whose initial copy the site's row records as complete.</summary>
+    /// <summary>The tables whose copy the site's row records, for their current sharings at both sites.</summary>
     public static List<LinkedTable> FindFollowed(List<LinkedTable> tables, SiteRow site)
     {
         var completeCopies = site.Copied.ToHashSet();
@@ -28,8 +28,8 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <summary>The tables that are not followed yet, and can be copied now.</summary>
     public List<LinkedTable> FindDue(List<LinkedTable> tables, List<LinkedTable> followed)
     {
-        // A copy from before the table's last definition could find it missing, or defined otherwise. If no table is
-        // followed, the copy is made at the newest revision, which has all definitions.
+        // Advertised.Revision wrote the table's definition at the other site. A copy from before that could find the
+        // table missing, or defined otherwise. If no table is followed, the copy is made at the newest revision.
         var copiesAtNewest = followed.Count == 0;
         return tables
             .Except(followed)
@@ -41,7 +41,9 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <param name="hasFollowedTables">Whether the link already follows other tables.</param>
     /// <param name="head">The head of the other site's latest page, with its newest revision.</param>
     /// <param name="problem">Why some other table can't be replicated; null for none.</param>
-    /// <returns>False if the other site has compacted the revision at which the followed tables are.</returns>
+    /// <returns>
+    /// False if the other site has lost the revision of the followed tables. The link must then copy all tables again.
+    /// </returns>
     public async Task<bool> RunAsync(
         OwnSite self,
         SiteRow site,
@@ -63,7 +65,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
         await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
         _transfer = null;
 
-        // If any revision will do, the next step just copies at a newer one.
+        // Without followed tables a lost revision does no harm: the next step starts a copy at a newer one.
         return !(transfer.IsRevisionCompacted && hasFollowedTables);
 
         Task<SitePage> GetCopyPageAsync(string query)

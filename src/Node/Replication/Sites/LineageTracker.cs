@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Prevents another site's table from being merged with the local one if the two only have their name in common. A link
-/// calls <see cref="Check"/> before a table's initial copy, and <see cref="RecordMergeAsync"/> if that has passed.
+/// calls <see cref="Check"/> at each page until the table is followed. It calls <see cref="RecordMergeAsync"/> for each
+/// table that has passed or is followed, because the other table may merge with further sharings at any time.
 /// </summary>
 /// <remarks>
 /// A sharing is one period in which one site shares a table, and its id is called its base. A table's
@@ -13,7 +14,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <list type="bullet">
 /// <item>They have a sharing in common: they are the same table, and merge.</item>
 /// <item>One of the two sites has left the other's table: they stay apart.</item>
-/// <item>At least one is new: they merge, unless that could bring deleted rows back.</item>
+/// <item>Only the other is new: this site waits for the other site to record the merge, if that site can.</item>
+/// <item>The local one is new: they merge, unless <c>TableAdmission</c> finds that deleted rows could return.</item>
 /// <item>Both are established: they are unrelated, and stay apart.</item>
 /// </list>
 /// </remarks>
@@ -109,8 +111,8 @@ internal sealed class LineageTracker(LocalSite local)
         var localLineage = TableLineage.OfSharing(row.Text, table.Local.Definition.Sharing);
         var remoteLineage = TableLineage.OfSharing(advertised.Lineage, table.RemoteDefinition.Sharing);
 
-        // Check again, because the link to a third site may have changed the lineage since Check read it. The reason
-        // Starting makes the link retry without reporting a fault, and Check then decides with the record of the copy.
+        // Check again, because the link to a third site may have changed the lineage since Check read it. NoCopy is the
+        // most lenient value, so it adds no rejection of its own. With Starting, the link retries and reports no fault.
         if (
             !isFollowed
             && FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase: NoCopy) is not null
@@ -208,8 +210,9 @@ internal sealed class LineageTracker(LocalSite local)
             return null;
         }
 
-        // A site that has left a table stays out until the owner has added it again. One sign of that is which of its
-        // sharings the opposite site has copied. This site is the requester of the page that advertises the table.
+        // A site that has left a table stays out until the owner has added it again. HasLeft needs two signs of that:
+        // the table's edition has risen by two, and the site that stayed has no copy of the leaver's earlier sharing.
+        // CopiedRequesterBase is the sharing of this site that the other site has copied, or 0.
         var hasThisSiteLeft = localLineage.HasLeft(remoteLineage, copiedByOther: advertised.CopiedRequesterBase);
         if (hasThisSiteLeft)
         {

@@ -68,7 +68,6 @@ internal sealed partial record LocalSite
         Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
 
-        // The puts write the site's row, and its list of copied tables if that has a row of its own.
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
         // The merge finds the staged chunks under this key prefix. An empty one means that there are none.
         var prefix = staged.Count > 0 ? StagedChunks.PrefixOf(site.Name) : [];
@@ -113,7 +112,6 @@ internal sealed partial record LocalSite
             var stageChunk = staged.StageNext(site, changes[..StagedChunks.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
 
-            // Require as much free space as any earlier attempt has.
             var requiredSpace = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
             _maxTriedWeight[site.Name] = requiredSpace;
             site = site with
@@ -157,7 +155,7 @@ internal sealed partial record LocalSite
     {
         using var rows = Store.Read();
 
-        // If this attempt has staged chunks itself, the merge consumes them, and nothing is abandoned.
+        // If this attempt has staged chunks, its first chunk has dropped the older ones, and the merge drops the rest.
         return staged.Count == 0 && StagedChunks.ExistFor(rows, site) ? [StagedChunks.Drop(site)] : [];
     }
 }

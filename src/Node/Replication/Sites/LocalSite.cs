@@ -77,7 +77,6 @@ internal sealed partial record LocalSite(
         }
     }
 
-    /// <summary>Finds a table as it is now.</summary>
     public Table? FindTable(string table)
     {
         using var rows = Store.Read();
@@ -85,13 +84,13 @@ internal sealed partial record LocalSite(
     }
 
     /// <summary>Writes a definition, unless the table has changed since it was read.</summary>
-    /// <returns>The table afterwards.</returns>
+    /// <returns>The table afterwards; null if a client has dropped it since.</returns>
     public Task<Table?> DefineAsync(string table, Table? known, TableDefinition definition, CancellationToken stop) =>
         DefineAsync(table, known, definition, isEndImplied: false, stop);
 
     /// <summary>
-    /// Like the other overload. <paramref name="isEndImplied"/> says that another site has ended the sharing by a
-    /// definition without <c>sites</c>, so that this site warns of it too.
+    /// Like the other overload. <paramref name="isEndImplied"/> says that a client of another site has ended the
+    /// sharing by omitting <c>sites</c>, perhaps by accident. That is stored only so that operators are warned.
     /// </summary>
     public async Task<Table?> DefineAsync(
         string table,
@@ -134,7 +133,7 @@ internal sealed partial record LocalSite(
 
     /// <summary>
     /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
-    /// so that nodes which don't know those rules can't apply it.
+    /// so that nodes which don't know those rules can't apply it. Versions 2 to 4 are numbered like page formats.
     /// </summary>
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {

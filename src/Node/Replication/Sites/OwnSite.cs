@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
-/// <param name="Id">The origin that its writes are stamped with, unless it uses a spare origin.</param>
+/// <param name="Id">Names one history of it. It is also the origin of its writes while <c>Origin</c> is null.</param>
 /// <param name="Lineage">
 /// Its first id, which distinguishes a restored site from another cluster of the same name.
 /// </param>
@@ -36,7 +36,10 @@ internal sealed record OwnSite(
     /// </summary>
     public ulong? Origin { get; init; }
 
-    /// <summary>The origin to which it returns from a spare one; null for <see cref="Id"/>.</summary>
+    /// <summary>
+    /// The origin to which it returns from a spare one; null for <see cref="Id"/>. If a return is unsafe,
+    /// <c>SpareOrigin</c> stores the spare origin here, which makes that the usual one.
+    /// </summary>
     public ulong? UsualOrigin { get; init; }
 
     /// <summary>Its revision when it left its usual origin; null while it uses that.</summary>
@@ -57,7 +60,7 @@ internal sealed record OwnSite(
 
     /// <summary>
     /// When this cluster took its name, in microseconds since 1970; null without <c>--skip-replaced-events</c>. Earlier
-    /// writes under that name are those of a lost cluster that this one replaces, and cause no events here.
+    /// writes under that name are those of a lost cluster that this one replaces, and its subscriptions skip them.
     /// </summary>
     public long? NamedTime { get; init; }
 
@@ -73,7 +76,7 @@ internal sealed record OwnSite(
     /// <summary>
     /// The identity that a cluster should have under a name. A new or renamed site gets a new id and lineage. A
     /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
-    /// its identity.
+    /// its identity. <paramref name="known"/> is the stored identity, or null. Only a new name takes <c>namedTime</c>.
     /// </summary>
     public static OwnSite For(string name, ulong cluster, OwnSite? known, long? namedTime = null)
     {
@@ -116,7 +119,6 @@ internal sealed record OwnSite(
         return new Transaction(Requires: [], If: [unchanged], Then: [ToPut()], Else: []);
     }
 
-    /// <summary>Returns the operation that writes its row.</summary>
     public Operation ToPut() =>
         new Operation.Put(
             SystemTables.Sites,

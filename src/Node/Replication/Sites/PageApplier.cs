@@ -57,7 +57,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // A client's session may be waiting for the stored position to pass this page.
         var isAwaitedBySession = head.IsAwaited;
 
-        // head.Moved is false if this page's revisions only store the positions of the other site's own links.
+        // Whether any revision since the stored position did more than store the positions of the other site's links.
+        // head.Moved says that of this page, and the cursor of the earlier pages that were not stored.
         var hasPassedWrites = cursor.HasPassedWrites || head.Moved || isAwaitedBySession;
         var isPositionDue = isAwaitedBySession || IsPositionDue(site, head, hasPassedWrites);
         var hasRows = incoming.WrittenTables.Count > 0;
@@ -67,8 +68,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            // This site relays its position to third sites. While the link is idle, that stays the mark from before.
-            // Otherwise each stored position would make the next site store one, in an endless circle.
+            // This site relays IdleSince to third sites, or Mark if that is null. So while the link passes no writes,
+            // they see no change. Otherwise each stored position would make the next site store one, in a circle.
             var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
             await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }
@@ -145,8 +146,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // Sessions wait for stored positions, including the relayed ones of third sites. And a restarted node of the
-        // other site may put an idle revision into its tokens, if more than MaxSkipped follow its last shared write.
+        // Sessions wait for stored positions, including the relayed ones of third sites. A session's token names the
+        // other site's last shared write, but a restarted node searches only MaxSkipped revisions back for that. It
+        // then names the revision at which it gave up, so the stored position must not lag further behind.
         var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
         var isBeyondSearch = head.Next - site.Position > SharedRevision.MaxSkipped;
         var helpsSessions = hasNewThirdSitePositions || isBeyondSearch;

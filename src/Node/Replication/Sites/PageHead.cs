@@ -9,14 +9,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// responding site. If site A requests a page from B, then <c>Revision</c> and <c>Next</c> are revisions of B, and
 /// <c>Confirmed</c> is the revision of A up to which B has applied the changes.
 /// </summary>
-/// <param name="Site">Its name and ids.</param>
+/// <param name="Site">Its name, its ids, and the newest page format that it accepts.</param>
 /// <param name="Version">The version of its program.</param>
 /// <param name="Clock">Its clock, in microseconds since 1970.</param>
 /// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
 /// <param name="Revision">Its newest revision.</param>
 /// <param name="Confirmed">The revision of the requesting site up to which it has the changes.</param>
 /// <param name="Tables">The tables that it shares with the requesting site.</param>
-/// <param name="Next">The revision to request next; 0 if its history does not reach back to the requested one.</param>
+/// <param name="Next">
+/// The revision to request next; 0 if the requested one is compacted. In a table copy it follows the copied revision.
+/// </param>
 /// <param name="Moved">
 /// Whether the page's revisions changed anything but <c>$sites</c>. If not, the requesting site need not store its new
 /// position. Storing a position creates a revision, so two idle sites would otherwise keep storing each other's
@@ -145,7 +147,7 @@ internal sealed record OtherSharing(ulong Base, long Edition);
 /// <param name="RequesterBase">The id (base origin) of its sharing at the requesting site.</param>
 internal sealed record LeftTable(string Name, [property: JsonPropertyName("base")] ulong RequesterBase)
 {
-    /// <summary>Whether a definition ended the sharing there by omitting <c>sites</c>.</summary>
+    /// <summary>Whether a client there ended the sharing by omitting <c>sites</c>. It only causes a warning.</summary>
     [JsonPropertyName("implied")]
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsImplied { get; init; }

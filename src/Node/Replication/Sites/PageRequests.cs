@@ -78,7 +78,7 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
         }
 
         // A site's lineage is the first id that it ever had. A restore changes the id and keeps the lineage, so another
-        // lineage means another cluster. Both are stored here at the first response, and are 0 until then.
+        // lineage means another cluster. The site's row has 0 for both until the link has stored the first response.
         var hasRespondedBefore = site.Id != 0;
         if (hasRespondedBefore && head.Site.Lineage != site.Lineage)
         {

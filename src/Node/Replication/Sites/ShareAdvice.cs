@@ -78,7 +78,10 @@ internal static class ShareAdvice
         $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
         + $"site list' at {site}";
 
-    /// <summary>A site has stranded writes, or was restored and may be a copy that runs beside the original.</summary>
+    /// <summary>
+    /// This site has stranded writes, or was restored and may be a copy that runs beside the original. Other sites get
+    /// the text too, as the rejection of their requests, so it names the site instead of saying "here".
+    /// </summary>
     public static string OfSuspended(OwnSite site) =>
         site.HasStrandedWrites
             ? $"{site.Name} has run on an older copy of its disks meanwhile, so a merge could delete the writes that "

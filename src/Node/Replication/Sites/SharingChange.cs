@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// (the first of the sites, where the definition is changed). A table is shared if its <c>Sites</c> are not empty.
 /// </summary>
 /// <remarks>
-/// <see cref="ValidateAndApply"/> decides among three cases: the sharing ends, starts, or continues. The other
-/// public methods prepare a requested definition. <see cref="OnlyLacksSharing"/> and <see cref="InheritSharing"/> are
-/// for one that does not mention sites, <see cref="RetainMergeRules"/> and <see cref="RecordEnd"/> for one that ends
-/// the sharing.
+/// <c>TablePut</c> first calls <see cref="InheritSharing"/> if a request for a shared table omits <c>sites</c>. But
+/// such a request ends the sharing if it names a revision in If-Match, and <see cref="OnlyLacksSharing"/> holds.
+/// Then <see cref="ValidateAndApply"/> decides whether the sharing ends, starts, or continues. Last come
+/// <see cref="RetainMergeRules"/> and <see cref="RecordEnd"/>, which links also call when another site leaves.
 /// </remarks>
 internal static class SharingChange
 {
@@ -24,7 +24,10 @@ internal static class SharingChange
         SitesDefinition.IsSameShape(requested, SitesDefinition.Unshared(before))
         || SitesDefinition.IsSameShape(requested, before);
 
-    /// <summary>Stamps a definition that ends a sharing, and carries that stamp over to later definitions.</summary>
+    /// <summary>
+    /// Notes in a definition when its sharing ended, and carries that note over until the table is shared again. The
+    /// note serves only operators: an implied end may be an accident, so they are warned of it for a day.
+    /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The new definition.</param>
     /// <param name="now">The time, in microseconds since 1970.</param>
@@ -164,7 +167,7 @@ internal static class SharingChange
             : StartSharing(rows, currentTable, self, ref after);
     }
 
-    /// <summary>A site that is known to be too old for the columns, at which its link would stop.</summary>
+    /// <summary>A site that is too old for the columns' types. One that has never responded (id 0) passes.</summary>
     private static string? FindOlderSite(IRowReader rows, TableDefinition definition, string self) =>
         definition.Sites.FirstOrDefault(site =>
             site != self

@@ -10,7 +10,7 @@ internal enum ClaimVerdict
     /// <summary>It does, or nothing shows otherwise.</summary>
     Accepted,
 
-    /// <summary>The site is being asked.</summary>
+    /// <summary>The site is being asked. Meanwhile pages are served, but writes to a home are not.</summary>
     Pending,
 
     /// <summary>It comes from a cluster that runs on a copy of the site's disks.</summary>
@@ -72,6 +72,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
     /// <summary>Judges a request of a site by the position that it carries. It never waits.</summary>
     public ClaimVerdict Judge(SiteRow site, TimelinePosition claim)
     {
+        // Timeline 0 means no claim, as from an older release. The mark came from the registered addresses.
         if (claim.Timeline == 0 || claim.Timeline == site.Mark?.Timeline)
         {
             return ClaimVerdict.Accepted;
@@ -157,7 +158,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
             }
 
             // Request the page after the claimed revision: Before, in its head, is then that site's own position at it.
-            // With wait=0s, the node first confirms that it is caught up.
+            // With wait=0s, the node first confirms that it is caught up. Before is null if the revision is compacted,
+            // which proves nothing. It is also null if that site has not reached the revision, which is a denial.
             var query = string.Create(CultureInfo.InvariantCulture, $"from={claim.Revision + 1}&wait=0s");
             using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
             var head = (await client.GetPageAsync(self, name, url, query, default, _timeout, body, stop)).Head;

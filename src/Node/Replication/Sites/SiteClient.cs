@@ -44,7 +44,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         );
 
     /// <summary>
-    /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request.
+    /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request. This
+    /// is for single requests, such as a write to a home. A link keeps its own place in the list (<c>PageRequests</c>).
     /// </summary>
     public IEnumerable<Uri> AddressesOf(SiteRow site) =>
         site.Urls.OrderBy(url => _lastFailureNumber.GetValueOrDefault(url));
@@ -54,7 +55,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// </summary>
     public void MarkFailed(Uri url) => _lastFailureNumber[url] = Interlocked.Increment(ref _failureCount);
 
-    /// <summary>Sends a request.</summary>
+    /// <summary>Sends a request, with the site's token from <c>--site-tokens</c> if there is one.</summary>
     /// <exception cref="LinkException">The token can't be read.</exception>
     public Task<HttpResponseMessage> SendAsync(
         string site,

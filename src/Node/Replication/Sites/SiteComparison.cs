@@ -48,7 +48,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// </summary>
     public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(startRevision, head.Revision);
 
-    /// <summary>Compares the next page. After the last one, it stores the result in the site's row.</summary>
+    /// <summary>
+    /// Compares the next page, or stores the result in the site's row if none is left. <c>ComparisonRounds</c> calls it
+    /// once between two pages of the log, if <see cref="IsReady"/> holds.
+    /// </summary>
     /// <param name="self">This site.</param>
     /// <param name="site">The local row about the other site, which has the link's position.</param>
     /// <param name="head">The other site's latest head.</param>
@@ -179,7 +182,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
     /// <summary>
     /// Builds the page that this site would send from the same bookmark, and compares the two hashes. Returns the
-    /// number of its rows if both pages are the same; otherwise null.
+    /// number of its rows if both pages are the same; otherwise null. The local page has this site's newest rows, so a
+    /// recent write makes the hashes differ. That only costs the request for the rows.
     /// </summary>
     private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead remoteHead)
     {

@@ -7,8 +7,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Keeps this cluster's <see cref="OwnSite"/> up to date: its id after a restore, and its page format after an upgrade.
 /// </summary>
 /// <remarks>
-/// A site keeps its name and its lineage for good. Its id names one history of it, so a restore or a noticed rollback
-/// draws a new one. Its origin stamps its writes. That is the id, unless <see cref="SpareOrigin"/> has chosen another.
+/// A site keeps its lineage for as long as its name. Its id names one history of it. This class draws a new id after a
+/// restore, and <c>SiteRollbackDetector</c> does so after a rollback. The id also stamps the site's writes, unless
+/// <see cref="SpareOrigin"/> has chosen another origin.
 /// </remarks>
 internal sealed class SiteIdentity
 {
@@ -25,7 +26,7 @@ internal sealed class SiteIdentity
         }
     }
 
-    /// <summary>Completes once this site has a valid id, or needs none. Writes wait for that.</summary>
+    /// <summary>Writes wait for this. If the site needs a new id, only <c>EnsureAsync</c> completes it.</summary>
     public Task Assigned => _assigned.Task;
 
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
@@ -66,13 +67,15 @@ internal sealed class SiteIdentity
             return null;
         }
 
-        // Generate the new id, and store it unless the row has changed meanwhile.
+        // A new cluster may take the name of a lost one, and then receives that one's writes from the other sites. With
+        // --skip-replaced-events, subscriptions skip those from before namedTime. A restore keeps the stored time.
         var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
         var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
         var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
-        // suspends its links to all other sites, unless an operator has said that it replaces the site.
+        // suspends its links to all other sites, unless an operator has restored it with --replace-site. Stranded
+        // writes overrule that option: a merge could delete them, so the operator must first save the rows.
         var isRestored = self is not null;
         var otherSites = SiteRow.ReadAll(rows).Others;
         var sitesToSuspend = isRestored ? otherSites : [];
@@ -83,7 +86,8 @@ internal sealed class SiteIdentity
     }
 
     /// <summary>
-    /// The transaction that records which page format this site accepts; null if its row is up to date.
+    /// The transaction that records which page format this site accepts; null if its row is up to date. The leader
+    /// calls this at every poll while it knows another site.
     /// </summary>
     public Transaction? FindNewFormat()
     {

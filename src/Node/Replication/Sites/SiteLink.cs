@@ -15,6 +15,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// Here and in the link's parts, <c>self</c> is this site's identity, and <c>site</c> the local row about the other.
+/// The cursor is the position in memory. It runs ahead of the row while pages have nothing worth a log entry.
 /// </remarks>
 internal sealed class SiteLink
 {
@@ -75,7 +76,8 @@ internal sealed class SiteLink
             }
             catch (MissingBaseException)
             {
-                // A delta's base is not here. That is no fault: the next step requests the page with whole rows.
+                // The page has a delta: the difference from an earlier state of a row, which this site lacks. That is
+                // no fault. Step 5 has told the cursor to request that page with whole rows.
             }
             catch (StorageException failed)
             {
@@ -129,7 +131,8 @@ internal sealed class SiteLink
         {
             if (!await _copies.RunAsync(self, site, tablesToCopy, followed.Count > 0, head, problem, stop))
             {
-                // All tables must be copied again. The copy has rewritten the site's row.
+                // The other site has lost the revision of the followed tables, so all must be copied again. The copy
+                // may have rewritten the site's row, which is therefore read again.
                 await _heads.RestartAsync(ReadSites().Site, head, stop);
             }
 

@@ -21,12 +21,11 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     private const int PrefixLength = sizeof(byte) + sizeof(int);
 
     /// <summary>
-    /// The oldest of <see cref="PageFormats"/> that can hold the page's changes. A link stalls at a page whose format
-    /// is newer than its site accepts.
+    /// One of <see cref="PageFormats"/>. The responding site sends the newest that both sites know, unless the changes
+    /// need a newer one. A link stalls at a page whose format is newer than its site accepts.
     /// </summary>
     public byte Format { get; init; } = PageFormats.First;
 
-    /// <summary>Encodes the page.</summary>
     public byte[] ToArray()
     {
         var head = JsonSerializer.SerializeToUtf8Bytes(Head, SiteJson.Default.PageHead);

@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// site") needs of it. The iterator that the methods get stands on that change.
 /// <para>
 /// Only changes of two system tables are sent: the rows' records in <c>$versions</c>, and the lost versions in
-/// <c>$conflicts</c>. A key of either is the shared table's name, a zero byte, and then the row's key.
+/// <c>$conflicts</c>. A key of either starts with the shared table's name and a zero byte. <c>$conflicts</c> also lists
+/// open conflicts. Those are read as records without versions, which <c>Add</c> leaves out.
 /// </para>
 /// <para>
 /// <c>_rows</c> is the read view, <c>_tables</c> has the tables that are shared with the site, and <c>Format</c> is the
@@ -68,7 +69,7 @@ internal sealed partial class SitePageBuilder
 
     private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
     {
-        // The site from which a record came has it, unless it was rolled back. The sender is 0 if it came from none.
+        // The site from which a record came gets it back only if it requests the echo. A local write has the sender 0.
         var sender = SharedRecord.SenderOf(stored.Span);
         var sendsEcho = SendsEcho;
 #if CHAOS
@@ -156,7 +157,6 @@ internal sealed partial class SitePageBuilder
     private Table? SharedTableOf(ReadOnlySpan<byte> key) =>
         _tables.GetValueOrDefault(Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]));
 
-    /// <summary>Whether a change drops a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
     private static bool DropsLostVersion(IChangeIterator iterator) =>
         iterator.Kind == ChangeOperation.Delete
         && iterator.Table.SequenceEqual("$conflicts"u8)

@@ -37,6 +37,7 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     private bool _hasOtherThanPositions;
 
+    /// <summary>Whether a shared row, a definition or this site's identity changed, even if unsent.</summary>
     private bool _hasSharedChange;
 
     /// <summary>

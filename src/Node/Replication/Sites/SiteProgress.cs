@@ -67,7 +67,8 @@ internal sealed class SiteProgress
             var common = tables.Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
             if (common.Count > 0)
             {
-                // A link's position says nothing of a table that it does not follow, so 0 is reported then.
+                // A link's position says nothing of a table that it does not follow, so 0 is reported then. IdleSince
+                // is the mark from before a link fell idle. A rising mark would keep idle sites storing positions.
                 var mark = common.TrueForAll(new Link(site).Follows) ? site.IdleSince ?? site.Mark : null;
                 relayed.Add(new SitePosition(site.Lineage, site.Id, mark?.Revision ?? 0, mark?.Time ?? 0));
             }
@@ -109,6 +110,7 @@ internal sealed class SiteProgress
     private string? NameOfNewLink(ulong lineage) =>
         Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
 
+    /// <summary><c>Covers</c> compares revisions under one id. A later time counts too, as after a restore.</summary>
     private bool HasArrived(in SitePosition seen, Table? table)
     {
         foreach (var link in _links)

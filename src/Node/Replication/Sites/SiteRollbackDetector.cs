@@ -26,8 +26,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 
     /// <summary>
     /// Gives this site a new id if a page shows that it was rolled back. The other sites then treat it like a restored
-    /// one: they copy its tables again, and send back the writes that it has lost. If that could
-    /// delete writes which only this site has, it also suspends its links.
+    /// one: they copy its tables again, and send back the writes that it has lost. Stranded writes also cause a new id,
+    /// and suspend the links. A link calls this for each page of the log, before it applies the page.
     /// </summary>
     /// <param name="self">This site's identity when it sent the request.</param>
     /// <param name="head">
@@ -35,7 +35,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
     /// replace the id in the request; an older release sends null.
     /// </param>
-    /// <returns>Whether it was rolled back.</returns>
+    /// <returns>Whether this site has taken a new id, for either reason.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
     public async ValueTask<bool> TakeNewIdIfRolledBackAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
@@ -113,7 +113,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         using var rows = local.Store.Read();
 
         // Only a write that all sites have confirmed is safe. A single site may have confirmed it before it heard of
-        // the other run, and have replaced it since.
+        // the other run, and have replaced it since. The stored list has a limit, and a return that was dropped from it
+        // (MayLackEarlier) may have started at any revision. StrandsWrites then checks all unconfirmed writes.
         var confirmed = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
         return ofOtherRuns.Exists(one =>
             one.StrandsWrites(rows, local.Definitions, confirmed, mayHideEarlier: known.MayLackEarlier(one))
@@ -169,7 +170,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     {
         using var rows = local.Store.Read();
 
-        // The lost transaction may be the one that replaced this site's id. Not every confirmation has a position.
+        // Three signs: the transaction that replaced this site's id is lost; the confirmed revision is missing here;
+        // or it has another timeline or time. The last sign needs a mark, which not every confirmation has.
         return head.IsIdRetired == true
             || head.Confirmed > rows.Position.Revision
             || head.ConfirmedMark?.IsLostIn(rows) == true;

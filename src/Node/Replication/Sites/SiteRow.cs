@@ -18,8 +18,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
 /// <param name="Position">The revision of that cluster up to which its changes are here.</param>
-/// <param name="Copied">The tables whose initial copy is complete. Only their changes are followed.</param>
-/// <param name="Id">The id that its writes are stamped with; 0 before its first response.</param>
+/// <param name="Copied">
+/// The tables whose initial copy is complete. An entry that the link no longer follows has <c>LocalBase</c> 0.
+/// </param>
+/// <param name="Id">The id of the history in which <c>Position</c> counts; 0 before its first response.</param>
 /// <param name="Lineage">
 /// Its first id; 0 before its first response. A restore changes <c>Id</c> and keeps this, so a different value means
 /// another cluster of the same name. It is unrelated to <c>TableLineage</c>.
@@ -125,7 +127,6 @@ internal sealed record SiteRow(
             ]
         );
 
-    /// <summary>Reads a site by its name; null when there is none.</summary>
     public static SiteRow? Read(IRowReader rows, string name) =>
         rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
             ? Of(rows, row)

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops.</remarks>
 internal sealed partial class SiteService : IAsyncDisposable
 {
-    /// <summary>A follower never learns that an idle cluster has an identity, so it must not wait for long.</summary>
+    /// <summary>A follower may get <c>HasIdentity</c> only with the next write, so the wait is short.</summary>
     private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
 
     private readonly LocalSite _local;
@@ -58,12 +58,10 @@ internal sealed partial class SiteService : IAsyncDisposable
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log) { HasCopy = Claims.HasRejectedCopyOf };
         _identity = new SiteIdentity(local, options);
         _homes = new HomeManager(local, CaughtUpHeadOf);
-        // Runs LeadAsync whenever this node is the leader.
         _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
         BackgroundTasks.StartJob("first leader of a site", () => _origin.FindLiveLeaderAsync(_stop.Token));
     }
 
-    /// <summary>Sends requests to other sites.</summary>
     public SiteClient Client { get; }
 
     /// <summary>Tells other sites from copies of their disks.</summary>
@@ -108,7 +106,7 @@ internal sealed partial class SiteService : IAsyncDisposable
     }
 
     /// <summary>
-    /// The claim for a request to another site (<see cref="SiteClaims"/>). A copy of this cluster's disks has the same
+    /// The claim for a write to a home (<see cref="SiteClaims"/>). A copy of this cluster's disks has the same
     /// position until the first write after the start, which chooses the origin. So this waits briefly for that write.
     /// </summary>
     public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
@@ -150,7 +148,6 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <summary>The state of the link to a site; null when this node runs none.</summary>
     public LinkState? LinkOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State : null;
 
-    /// <summary>Reports the status of the other sites.</summary>
     public List<SiteStatus> GetStatuses(IRowReader rows)
     {
         var sites = SiteRow.ReadAll(rows).Others;

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>A risk to the rows of shared tables that does not stop any link.</summary>
+/// <summary>A risk to the rows of shared tables. Only that of stranded writes also stops this site's links.</summary>
 /// <param name="Kind">The risk as a code, for metrics.</param>
 /// <param name="Site">The site that causes it.</param>
 /// <param name="Text">The risk, and what to do.</param>
@@ -43,7 +43,6 @@ internal sealed partial class SiteWarnings(
     /// <summary>Whether a second cluster claims to be a site.</summary>
     public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
 
-    /// <summary>Finds all risks.</summary>
     public List<SiteWarning> Find(IRowReader rows)
     {
         var (self, others) = SiteRow.ReadAll(rows);
@@ -54,7 +53,8 @@ internal sealed partial class SiteWarnings(
             return found;
         }
 
-        // The usual text would advise the command that gives up stranded writes.
+        // Stranded writes set SetBackTime too, but OfRollback advises 'raftctl site name', which gives those writes up.
+        // OfSuspended says to save the rows first. This warning lasts until the operator runs that command.
         if (self.HasStrandedWrites)
         {
             found.Add(new SiteWarning(RolledBack, self.Name, ShareAdvice.OfSuspended(self)));

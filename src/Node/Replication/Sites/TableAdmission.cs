@@ -39,6 +39,7 @@ internal sealed class TableAdmission(LocalSite local)
         }
 
         // If the other site has copied the current local sharing, the tables are joined, and blocking comes too late.
+        // 0 stands for no copy, and is also the Base of a table that is not shared here.
         var copiedLocalBase = pair.Advertised.CopiedRequesterBase;
         var isAlreadyCopied = copiedLocalBase != 0 && copiedLocalBase == pair.LocalLineage.Base;
         if (isAlreadyCopied)

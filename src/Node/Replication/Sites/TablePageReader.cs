@@ -104,7 +104,7 @@ internal sealed class TablePageReader(IRowReader rows, Table table, long revisio
                 break;
             case Stage.Lost:
                 // The stored Sender is the site from which this site copied the version. That is local information, so
-                // it is cleared.
+                // it is cleared. An open conflict in $conflicts is read as a record without versions, which Add skips.
                 page.Add(SiteChangeKind.Lost, table, ConflictRecord.Read(row.Value) with { Sender = 0 });
                 break;
         }

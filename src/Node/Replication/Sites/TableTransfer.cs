@@ -63,7 +63,6 @@ internal sealed class TableTransfer(
     /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
     private byte[] _bookmark = [];
 
-    /// <summary>The revision of the other site at which the tables are read.</summary>
     public long Revision => revision;
 
     /// <summary>The table that is being copied; the last one once all pages have arrived.</summary>
@@ -92,7 +91,7 @@ internal sealed class TableTransfer(
 
     /// <summary>
     /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
-    /// has compacted the revision.
+    /// has lost the revision, and then sets <see cref="IsRevisionCompacted"/>. After an exception, a new call resumes.
     /// </summary>
     /// <param name="site">This cluster's row about the other site, which has the link's position.</param>
     /// <param name="tables">The tables as they are defined now.</param>
@@ -172,7 +171,10 @@ internal sealed class TableTransfer(
         }
     }
 
-    /// <summary>The site's row after the copy. Its list forgets earlier copies of the same tables.</summary>
+    /// <summary>
+    /// The site's row after the copy. Its list forgets earlier copies of the same tables. <c>IdleSince</c> and
+    /// <c>Relayed</c> date from before the copy, and don't cover the new tables. Later pages of the log set them again.
+    /// </summary>
     private SiteRow WithCopyCompleted(SiteRow site) =>
         site with
         {

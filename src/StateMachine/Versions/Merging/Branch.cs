@@ -17,7 +17,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <c>{"x":2,"y":3}</c>. If A's branch expires, they see B's alone.
 /// </remarks>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
-/// <param name="Seen">The writes that it was built on. Whatever they added and the columns lack was removed.</param>
+/// <param name="Seen">Its write and those that it was built on. What they added and it lacks was removed.</param>
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
     /// <summary>
@@ -39,6 +39,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
                 .ToList();
             MergedColumn? column = ChooseForm(states) switch
             {
+                // A sum needs no version vector: a writer removes an amount by adding a part that cancels it.
                 MergedColumn.Sum => states
                     .Select(static state => state.Column)
                     .OfType<MergedColumn.Sum>()

@@ -92,7 +92,7 @@ internal sealed class ItemIndex
     /// Like <see cref="ItemsOf"/>, without those that are stored with exactly these bytes and have not been opened.
     /// </summary>
     /// <param name="value">An array or an object.</param>
-    /// <param name="unchanged">Receives the positions of the stored items that were left out.</param>
+    /// <param name="unchanged">Receives the positions of the skipped items, while the result is enumerated.</param>
     public IEnumerable<(ItemName Name, ReadOnlyMemory<byte> Value)> ChangedItemsOf(
         JsonElement value,
         HashSet<int> unchanged
@@ -135,6 +135,7 @@ internal sealed class ItemIndex
     /// <summary>An item; null when it is not there.</summary>
     public OpenItem? Find(ItemName name)
     {
+        // Once all items are open, the hash need not be computed.
         var areAllOpen = _openedPositions.Count == _stored.Items.Count;
         if (
             !areAllOpen
@@ -148,8 +149,8 @@ internal sealed class ItemIndex
     }
 
     /// <summary>
-    /// Adds a write to those that the item already has. If they spell the item differently, all replicas keep the
-    /// lowest text.
+    /// For a join of branches: adds a write to those that the item already has. If they spell the item differently,
+    /// the lowest text stays, so that the order of the calls does not matter.
     /// </summary>
     public void Add(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
     {
@@ -160,7 +161,7 @@ internal sealed class ItemIndex
         );
     }
 
-    /// <summary>Adds an item with a single write, which replaces all that it had.</summary>
+    /// <summary>For a new write: replaces all writes of an item, or adds it. A stored item keeps its text.</summary>
     public void Set(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
         _open[name.Identity] = new OpenItem(Find(name)?.Text ?? name.Text, Item.NoWrites.SetItem(stamp, memberValue));
 

@@ -4,7 +4,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// The immutable items of a set or a map, sorted by their texts. They lie in one array as they are stored, so a run of
-/// unchanged items is compared or copied at once, and needs no object for each item.
+/// unchanged items is compared or copied at once, and needs no object for each item. An <c>Item</c> is a view of those
+/// bytes: a text (the JSON of an element, or of a member's name), followed by the writes that added it.
 /// </summary>
 internal sealed class ItemList : IReadOnlyList<Item>
 {
@@ -23,7 +24,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
 
     public int Count => _starts.Length - 1;
 
-    /// <summary>The length of the stored items.</summary>
+    /// <summary>The length of the stored items, in bytes.</summary>
     public int Length => _bytes.Length;
 
     public Item this[int index] => new(_bytes, _starts[index], _starts[index + 1] - _starts[index]);
@@ -36,6 +37,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
         // Look at the remaining bytes through a copy of the reader, so that the reader itself does not advance.
         var ahead = reader;
         var rest = ahead.Rest();
+        // A damaged count must not allocate a huge array.
         reader.Require(count <= rest.Length / Item.MinLength, "items are cut short");
         var starts = new int[count + 1];
         var first = reader.Offset;
@@ -51,7 +53,6 @@ internal sealed class ItemList : IReadOnlyList<Item>
         return new ItemList(rest[..starts[^1]].ToArray(), starts);
     }
 
-    /// <summary>Advances the reader past a list.</summary>
     public static void Skip(ref SpanReader reader)
     {
         for (var left = reader.U32("item count"); left > 0; left--)

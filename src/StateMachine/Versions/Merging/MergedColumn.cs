@@ -102,7 +102,10 @@ internal abstract record MergedColumn
     /// For example, the parts {A: 5, B: -2} give the value 3. A merge keeps the part with the higher write number for
     /// each origin, so receiving a state twice adds nothing.
     /// </remarks>
-    /// <param name="Parts">For each origin: the number of its last write, and its part.</param>
+    /// <param name="Parts">
+    /// For each origin: the number of its last write, and its part as decimal text. <c>SumParts</c>, which has the
+    /// operations for all newer writes, adds keys that are no origins, such as that of a starting amount.
+    /// </param>
     public sealed record Sum(ImmutableSortedDictionary<ulong, (long Number, string Part)> Parts) : MergedColumn
     {
         /// <summary>
@@ -177,7 +180,7 @@ internal abstract record MergedColumn
         {
             get
             {
-                // The brackets, and a comma between two items.
+                // The brackets, and a comma between two items. Each member of a map also has a colon.
                 var length = 2 + Math.Max(0, Items.Count - 1);
                 for (var index = 0; index < Items.Count; index++)
                 {
@@ -211,13 +214,11 @@ internal abstract record MergedColumn
 
         internal override int Rank => IsMap ? 3 : 2;
 
-        /// <summary>A column without items.</summary>
         public static Collection None(bool isMap) => new(isMap, ItemList.Empty);
 
         /// <summary>Returns a copy with exactly these items. Unchanged items keep their writes.</summary>
         /// <param name="items">Each element's JSON with an empty value, or each member's name and value.</param>
         /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
-        /// <param name="stamp">The write.</param>
         public Collection Write(
             IEnumerable<(string Item, ReadOnlyMemory<byte> MemberValue)> items,
             bool rowExisted,

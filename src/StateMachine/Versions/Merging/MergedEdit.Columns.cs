@@ -10,11 +10,12 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 // The parameter "read" is the context: a summary of the values that the client had read. It is null if the client sent
 // none, and the current row is then compared instead. _row is the row before this write, and _columns are its columns
 // as this write changes them. An item is an element of a set or a member of a map, and its identity is its canonical
-// JSON text (for a member, that of its name).
+// JSON text (for a member, that of its name). _seen is the version vector of the writes that this one builds on.
 public sealed partial class MergedEdit
 {
     /// <summary>
-    /// Sets a column. With <paramref name="isExplicit"/>, the value counts as written even if it is unchanged.
+    /// Sets a column. With <paramref name="isExplicit"/>, as in a patch, a plain value counts as written even if it is
+    /// unchanged. Sums, sets and maps ignore the flag, and write only their differences.
     /// </summary>
     private void Set(string name, JsonElement value, ReadContext? read, bool isExplicit)
     {

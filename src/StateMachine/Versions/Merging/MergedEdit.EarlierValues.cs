@@ -26,7 +26,7 @@ public sealed partial class MergedEdit
     // Whether the JSON of a set or a map is more than [] or {}.
     private static bool HasItems(ReadOnlyMemory<byte> json) => json.Length > "[]".Length;
 
-    /// <summary>The value that the row shows in a column that it lacks; empty for none.</summary>
+    /// <summary>The value that the row shows in a column that it lacks; empty for none, and for a new row.</summary>
     private ReadOnlyMemory<byte> EarlierOf(string name) =>
         _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
 
@@ -73,9 +73,7 @@ public sealed partial class MergedEdit
         return items;
     }
 
-    /// <summary>
-    /// When a deleted row is created again, this cancels its old sums and earlier values.
-    /// </summary>
+    /// <summary>Cancels the old sums and earlier values. The constructor calls it for a row that was deleted.</summary>
     /// <remarks>
     /// Example: A has added 5 to a sum. B deletes the row, and creates it again. Meanwhile C updates another column.
     /// C's update survives the delete, and still has A's 5, which a merge would add to the new row. So B stores a part

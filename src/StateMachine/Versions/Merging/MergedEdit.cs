@@ -76,11 +76,12 @@ public sealed partial class MergedEdit
     }
 
     /// <summary>
-    /// Whether a put sets a sum to the given value. Otherwise it adds the difference from the current value.
+    /// Whether a put or a patch sets a sum to the given value. Otherwise the write adds the difference from the sum
+    /// that its client has read, or from the current sum if there is no context.
     /// </summary>
     public bool AssignsSums { get; init; }
 
-    /// <summary>Whether <see cref="Add"/> has given a sum more digits than a row shows.</summary>
+    /// <summary>Whether <see cref="Add"/> has given a sum too many digits. The caller rejects such a write.</summary>
     public bool HasOverflowed { get; private set; }
 
     /// <summary>Writes the complete row.</summary>
@@ -92,7 +93,8 @@ public sealed partial class MergedEdit
     {
         // To find the client's changes, its values are compared with those that it has read, which the context lists
         // (HasCells). The context of a large row has only a digest of them. It is then ignored, as it is for a missing
-        // row, and the values are compared with the current row.
+        // row, and the values are compared with the current row. That is safe, because the caller has checked by the
+        // digest that the row is unchanged (ReadContext.IsUsableFor).
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
@@ -109,7 +111,7 @@ public sealed partial class MergedEdit
     }
 
     /// <summary>
-    /// Creates a missing row from its defaults. They count once, however many writers create the row.
+    /// Creates a missing row from its defaults, before the steps. They count once, however many writers create the row.
     /// </summary>
     /// <param name="json">The row, a JSON object.</param>
     public void CreateFromDefaults(ReadOnlyMemory<byte> json)
@@ -130,7 +132,7 @@ public sealed partial class MergedEdit
                         .WithScaleOf(JsonIdentity.BytesOf(value), _writerStamp);
                     break;
                 // In a row that never existed, the default gets the earliest time, so that any concurrent write beats
-                // it.
+                // it. After a delete, another branch may cover that early stamp, and a join would drop the default.
                 case ColumnRule.Newest when isFirstWrite:
                     _columns[name] = new MergedColumn.Latest(
                         Stamp.At(BeforeWrites, _writerStamp.Origin),
@@ -153,7 +155,7 @@ public sealed partial class MergedEdit
         {
             var name = member.Name;
             var value = member.Value;
-            // A null removes a column only in a table without a schema.
+            // A null removes a column only in a table without a schema. With a schema, null is the column's new value.
             if (value.ValueKind == JsonValueKind.Null && _forms.Count == 0)
             {
                 _columns.Remove(name);
@@ -193,8 +195,8 @@ public sealed partial class MergedEdit
         OpenCollection(column).Remove(NameOf(element));
 
     /// <summary>
-    /// Finishes the write, and returns the new row. It has a branch (the columns as this write left them) if all
-    /// readers understand that, and otherwise the older form with one set of columns.
+    /// Finishes the write, and returns the new row. That has one branch if all readers understand branches, or if the
+    /// row had branches before. Otherwise it has the older form, with one set of columns.
     /// </summary>
     /// <param name="head">The metadata to store with the columns.</param>
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>

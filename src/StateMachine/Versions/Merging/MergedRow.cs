@@ -27,7 +27,8 @@ public sealed partial class MergedRow
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
-    // These cache Columns and Content. Most rows are only merged or sent on, which needs neither.
+    // These cache Columns and Content. Most rows are only merged or sent on, which needs neither. In the older form,
+    // _columns is no cache but the stored state, which the constructor sets.
     private ImmutableSortedDictionary<string, MergedColumn>? _columns;
     private byte[]? _content;
 
@@ -77,7 +78,6 @@ public sealed partial class MergedRow
     /// <summary>The columns, by name.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Columns => _columns ??= Branch.Join(_branches);
 
-    /// <summary>Whether the row exists.</summary>
     public bool Exists => !Writes.IsEmpty;
 
     /// <summary>How many elements and members its sets and maps have together.</summary>
@@ -118,7 +118,7 @@ public sealed partial class MergedRow
     /// <summary>The content of that version: the head, and then the JSON.</summary>
     internal byte[] Content => _content ??= Head.IsEmpty ? Json() : [.. Head.Span, .. Json()];
 
-    /// <summary>Creates a row in the form with branches, and joins their columns.</summary>
+    /// <summary>Creates a row in the form with branches. Its sums are the given ones, joined with theirs.</summary>
     internal static MergedRow Of(
         VersionVector seen,
         Stamp last,

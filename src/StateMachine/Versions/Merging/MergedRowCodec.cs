@@ -26,6 +26,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <c>seen</c> is a version vector. A row's <c>stamps</c> are those of its live writes, and its single <c>stamp</c> is
 /// that of its latest write or delete. A <c>head</c> is metadata, such as the expiry, which is not interpreted here.
 /// <c>there</c> is 0 for a column that was removed. A <c>part</c> is what one origin has added to a sum, as text.
+/// <c>SumParts</c> also stores other amounts as parts, with special keys in place of the origin.
 /// An <c>item</c> is an element of a set or the name of a map's member, followed by its writes.
 /// <para>
 /// The form with branches keeps a set of columns for each concurrent write. Its <c>sums</c> have the newest state of

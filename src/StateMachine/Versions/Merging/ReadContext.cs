@@ -8,8 +8,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// A summary of what a client has read of a merged row. The client sends it back with a put, which then changes only
-/// the cells that differ from it.
-/// All numbers are little-endian.
+/// the cells that differ from it. A read calls <c>Of</c> and <c>Write</c>. A put calls <c>Read</c> and
+/// <c>IsUsableFor</c>, and then <c>MergedEdit</c> asks for single cells. All numbers are little-endian.
 /// <code>
 /// token = base64url(format:u8 (2), seen, columns:u32, whole:u8, by whole: cells (1) or digest:u64 (0), check:u32)
 /// cells = count:u16, hash:u64 × count, count:u16, (hash:u64, length:u16, number) × count
@@ -44,11 +44,12 @@ public sealed class ReadContext
 
     private ReadContext(VersionVector seen) => Seen = seen;
 
-    /// <summary>The version vector of the row that was read.</summary>
+    /// <summary>The writes that the client has read: the row's live writes, and those that they built on.</summary>
     public VersionVector Seen { get; }
 
     /// <summary>
-    /// Whether it lists each cell. For a large row it has only a digest, which tells whether the row has changed.
+    /// Whether it lists each cell. It is false only if it comes from the token of a large row. Such a token has only
+    /// a digest, which tells whether the row has changed.
     /// </summary>
     internal bool HasCells { get; private set; } = true;
 
@@ -74,7 +75,6 @@ public sealed class ReadContext
     }
 
     /// <summary>Reads a token.</summary>
-    /// <param name="token">The text that the client sent.</param>
     /// <param name="rowId">Identifies the row that it was sent for.</param>
     /// <returns>Null if the token is invalid, or for another row.</returns>
     public static ReadContext? Read(string token, ReadOnlySpan<byte> rowId)

@@ -53,7 +53,8 @@ public static class SumParts
             return Encoding.ASCII.GetBytes(sign + new string('9', DecimalText.MaximumDigits));
         }
 
-        // Drop trailing zeros, but not below the recorded scale. With the scale 2, 1.5000 shows as 1.50.
+        // Drop trailing zeros, but not below the recorded scale. With the scale 2, 1.5000 shows as 1.50. The total
+        // needs no padding, because the scale's zero is one of its parts.
         if (decimals > 0 && sum.Scale() is { } scale)
         {
             var significantDecimals = total.AsSpan(integerLength + 1).TrimEnd((byte)'0').Length;

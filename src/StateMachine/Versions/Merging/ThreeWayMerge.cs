@@ -42,7 +42,7 @@ internal sealed class ThreeWayMerge
     private readonly bool _isInsert;
     private readonly bool _isDelete;
 
-    /// <summary>Reads a change.</summary>
+    /// <summary>Reads a change. The operation <c>Upload</c> does so for each row, and calls <c>MergeInto</c>.</summary>
     /// <param name="columns">The table's columns; default if its rows are any JSON objects.</param>
     /// <param name="seen">The base, a JSON object; empty for an insert.</param>
     /// <param name="value">The row that the writer wrote; empty for a delete.</param>
@@ -155,7 +155,7 @@ internal sealed class ThreeWayMerge
             var name = column.Name;
             var from = BaseOf(column, row);
             var to = IsSchemaless ? _written[name] : FirstNonEmpty(_written[name], DefaultOf(column));
-            // Skip the columns that the writer has not changed.
+            // A write that omits a column of its base resets it to the default. A column that both lack stays as it is.
             var isUnknownToWriter = _written[name].IsEmpty && _base[name].IsEmpty;
             if (isUnknownToWriter || ColumnMerge.AreSame(column.Rule, from, to))
             {
@@ -212,6 +212,7 @@ internal sealed class ThreeWayMerge
     /// <summary>Guesses what an updating writer saw in a column that its base lacks, such as one added since.</summary>
     private static ReadOnlyMemory<byte> GuessMissingBase(TableColumn column, JsonMembers row)
     {
+        // A column that still has its default counts as unchanged, so writing it is no conflict.
         var rowHasDefault = !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default);
         if (rowHasDefault)
         {

@@ -14,8 +14,9 @@ namespace RaftCluster.Node.Features.Documents;
 /// <item>Its complete state, when the room requests that for a fold, which replaces the document's rows.</item>
 /// <item>A save check, which the room echoes once all that the editor sent before is stored.</item>
 /// </list>
-/// An update may not fit into a row, or into the document. The editor then has an <c>OverflowReason</c> until its
-/// complete state is stored instead. That state includes the update, and can be split into several rows.
+/// An update may not fit into a row, or into the document. The queue then sets the editor's <c>OverflowReason</c>,
+/// until the editor's complete state is stored instead. That state includes the update, and can be split into several
+/// rows. Any other fold is routine: no queued edit depends on it, so it may be skipped.
 /// </remarks>
 /// <param name="rows">The document's committed rows.</param>
 /// <param name="queue">The messages that wait to be stored.</param>
@@ -48,6 +49,7 @@ internal sealed class EditIntake(
             return;
         }
 
+        // Only offline edits can be this long here. An ordinary update of this length goes to ReceiveTooLongEdit.
         if (edit.Update.Bytes.Length > DocumentLimits.Update)
         {
             EnqueueTooLong(editor, edit.IsResponse);
@@ -87,7 +89,7 @@ internal sealed class EditIntake(
         var isOfflineEdits = editor is { MayWrite: true, HasSentOfflineEdits: false };
         if (isStateForRoutineFold)
         {
-            // Skip the fold. The document is too large for it, which is no fault of the editor, and no edit is lost.
+            // The state is too long, or got no memory. No edit is lost, so the fold waits until the next one is due.
             editor.EndStateRequest();
             foldScheduler.ResetCounts();
         }

@@ -25,7 +25,8 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
 /// </summary>
 /// <remarks>
 /// In Yjs's protocol, each side first sends "sync step 1", which says what it has, and the other responds with what it
-/// lacks. A save check is a message that the room echoes once all that the editor sent before is stored.
+/// lacks. A save check is a message that the room echoes once all that the editor sent before is stored. <c>_lock</c>
+/// guards the outgoing queue. The room's lock guards the deferred save checks and the count of unstored bytes.
 /// </remarks>
 /// <param name="mayWrite">Whether its updates are accepted.</param>
 /// <param name="check">Returns why it is no longer authorized, or null.</param>
@@ -100,7 +101,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     public bool IsListening { get; set; }
 
     /// <summary>
-    /// Why one of its updates did not fit; null if all did. While this is set, only its complete state is stored.
+    /// Why one of its updates did not fit (an overflow); otherwise null. While set, only its complete state is stored.
     /// </summary>
     public CloseReason? OverflowReason { get; set; }
 
@@ -117,7 +118,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     public bool IsStateRequested => RowsToFold > 0;
 
     /// <summary>
-    /// Whether a complete state that it sent covered less than half of the rows, so that it is not asked again.
+    /// Whether its last complete state covered less than half of the rows. It is then asked only after an overflow.
     /// </summary>
     public bool IsUnfitToFold { get; set; }
 
@@ -127,7 +128,6 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>For how many Yjs clients it has announced presence.</summary>
     public int PresentClients { get; set; }
 
-    /// <summary>Records that the requested state has arrived.</summary>
     public void EndStateRequest() => RowsToFold = 0;
 
     /// <summary>
@@ -151,7 +151,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
         }
     }
 
-    /// <summary>Records that a part of a message has arrived, and that more follows.</summary>
+    /// <summary>The socket's reader calls this after each part of a message but the last.</summary>
     public void BeginMessage()
     {
         if (!_isReceiving)
@@ -161,7 +161,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
         }
     }
 
-    /// <summary>Records that the room has received a message.</summary>
+    /// <summary>The socket's reader calls this once the room has a message. A postponed close happens now.</summary>
     public void EndMessage()
     {
         _isReceiving = false;
@@ -202,7 +202,6 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
         }
     }
 
-    /// <summary>Defers a save check that can't be confirmed yet.</summary>
     public void DeferSaveCheck(byte[] saveCheck)
     {
         var deferredBytes = _deferredSaveChecks.Sum(static deferred => deferred.Length + SaveCheckOverhead);

@@ -2,7 +2,8 @@ namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
 /// Decides when a room folds its document, and which editor it asks for that. A fold replaces the document's many
-/// update rows with one editor's complete state. It is due after enough updates or bytes, or when rows were lost.
+/// update rows with one editor's complete state. It is due after enough updates or bytes, or when rows were lost. The
+/// room reports events to the <c>On</c> methods, and calls <c>RequestState</c> after each transaction and each tick.
 /// </summary>
 /// <param name="early">By how many updates it folds early, from 0 to <see cref="MaxEarly"/>.</param>
 internal sealed class FoldScheduler(StoredRows rows, int early)
@@ -56,7 +57,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         _bytesSinceFold += row.Size;
     }
 
-    /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
+    /// <summary>Records that rows were removed, by a fold at any site or by the app.</summary>
     public void OnRowsRemoved()
     {
         // The counts can't exceed what is still stored beside the last fold.
@@ -100,7 +101,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// <summary>Records that the fold is stored, so the next one need not wait.</summary>
     public void OnFoldStored() => StopWaitingForState();
 
-    /// <summary>Requests the state of the next suitable editor, if a fold is due.</summary>
+    /// <summary>Requests the state of the next suitable editor, if a fold is due. That is a routine request.</summary>
     public void RequestState(List<Editor> editors, TimeSpan now)
     {
         if (!IsDue || now < _noRequestBefore)
@@ -120,7 +121,10 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         }
     }
 
-    /// <summary>Requests one editor's state now, unless a request is already pending.</summary>
+    /// <summary>
+    /// Requests one editor's state now, unless that request is pending. The write queue calls this directly when an
+    /// update did not fit: only its author has that update, so the schedule and the editor's fitness don't count.
+    /// </summary>
     public void RequestState(Editor editor, TimeSpan now)
     {
         if (!editor.IsStateRequested)

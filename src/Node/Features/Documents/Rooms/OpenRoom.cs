@@ -35,7 +35,8 @@ internal sealed class OpenRoom
     private Task _writing = Task.CompletedTask;
     private bool _isWriting;
 
-    // The writing job waits for this while the room must catch up. A committed change or the room's end completes it.
+    // The writing job waits for this while the room's own rows have not come back from the log (MustCatchUp). A
+    // committed change or the room's end completes it.
     private TaskCompletionSource? _nextChange;
     private volatile bool _isTickDue;
 
@@ -119,7 +120,7 @@ internal sealed class OpenRoom
         }
     }
 
-    /// <summary>Reads the updates of a row that an editor lacks; null when history has dropped the row.</summary>
+    /// <summary>Reads a row's updates for a sync response, on the socket's task; null if history lacks it.</summary>
     public List<DocumentUpdate>? Read(StoredRow row, long revision)
     {
         using var view = Hub.Store.Read();
@@ -192,6 +193,8 @@ internal sealed class OpenRoom
         await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).OnTick(), this, _tick, _tick);
         while (true)
         {
+            // The cursor passes a bounded number of transactions to Apply. Next is the first revision that it has not
+            // passed on. AtEnd means that the hub, which announces new revisions to cursors, has no more for now.
             var step = await cursor.ReadAsync(changes.Begin(), CancellationToken.None);
             if (step == FeedStep.Compacted)
             {

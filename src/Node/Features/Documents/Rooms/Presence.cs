@@ -73,7 +73,7 @@ internal sealed class Presence
         return changes;
     }
 
-    /// <summary>Removes the clients of an editor. Their clocks stay, so that their next state is accepted.</summary>
+    /// <summary>Marks an editor's clients as left. Their clocks stay, so that their next state is newer.</summary>
     /// <returns>The changes to broadcast.</returns>
     public List<PresenceState> Leave(Editor editor, TimeSpan now)
     {
@@ -91,7 +91,6 @@ internal sealed class Presence
     public bool AreAllFromClientsOf(Editor editor, ClockSet clocks) =>
         Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
 
-    /// <summary>Forgets the clients that left long ago.</summary>
     public void Forget(TimeSpan now)
     {
         foreach (var (client, entry) in _clients)
@@ -171,5 +170,6 @@ internal sealed class Presence
         Account(entry, sign: 1);
     }
 
+    // Owner is null once the editor has disconnected. Since is the time of the last change.
     private sealed record Entry(PresenceState State, Editor? Owner, TimeSpan Since);
 }

@@ -106,7 +106,7 @@ internal sealed class Room
             return;
         }
 
-        // An editor's first message is its sync request. Updates may be broadcast to it only from then on.
+        // Updates are broadcast to an editor only after its first message, which in Yjs is always its sync request.
         editor.IsListening = true;
         switch (message)
         {
@@ -155,6 +155,7 @@ internal sealed class Room
             return;
         }
 
+        // The rows that exist at the opening arrive in the order of their keys, each with its own revision.
         _revision = Math.Max(_revision, revision);
         var hadRows = _rows.Count > 0;
         var hasRemoved = false;
@@ -173,7 +174,8 @@ internal sealed class Room
             hasRemoved |= RemoveRow(change.Id);
         }
 
-        // Without rows the document counts as removed, and no editor's state may restore it.
+        // Without rows the document counts as removed, and no connected editor's state may restore it. EndReason stays
+        // null, because a new editor may start the document again. Only the marker row RemovedId forbids that.
         if (hadRows && _rows.Count == 0)
         {
             Close(CloseReason.Removed);
@@ -192,7 +194,6 @@ internal sealed class Room
             _foldScheduler.OnRowsRemoved();
         }
 
-        // If a fold is due, this requests one editor's complete state.
         _foldScheduler.RequestState(_editors, _now);
     }
 
@@ -295,7 +296,7 @@ internal sealed class Room
         editor.Send(new Outgoing(Message: null, response));
     }
 
-    // Adds a committed row, and collects its new updates for the broadcast. Two ids are markers and have no updates.
+    // Adds a committed row, and collects its new updates for the broadcast. Two ids are markers that the app writes.
     private void AddRow(
         long revision,
         string id,

@@ -10,9 +10,15 @@ namespace RaftCluster.Node.Features.Documents;
 internal readonly record struct RowChange(string Id, ReadOnlyMemory<byte>? Value);
 
 /// <summary>Reads a document's current rows, and then each transaction that changes them.</summary>
-/// <param name="hub">The node's changes.</param>
-/// <param name="name">The document.</param>
-/// <param name="apply">Receives each complete transaction with its revision.</param>
+/// <remarks>
+/// <c>OpenRoom</c> first calls <c>LoadAsync</c>. Then its <c>ChangeCursor</c>, a reader of the change log, calls
+/// <c>Receive</c> for each change and <c>EndTransaction</c> after each transaction. Both phases read in slices: about
+/// 1 MiB at a time, after which other work gets a turn.
+/// </remarks>
+/// <param name="apply">
+/// During the load, it receives single rows in key order, each with the revision that wrote it, so revisions may fall.
+/// After the load, it receives complete transactions in revision order. It must not keep the list, which is reused.
+/// </param>
 internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long, IReadOnlyList<RowChange>> apply)
     : IChangeReceiver
 {
@@ -30,14 +36,15 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
     /// <summary>Whether the slice has enough bytes. The cursor checks this between two transactions.</summary>
     public bool IsFull => _read >= SliceBytes;
 
-    /// <summary>Begins a slice.</summary>
+    /// <summary>Begins a slice. <c>OpenRoom</c> calls it before each read of its cursor.</summary>
     public RoomChanges Begin()
     {
         _read = 0;
         return this;
     }
 
-    /// <summary>Reads the rows as of a revision, one slice for each permit from the hub.</summary>
+    /// <summary>Reads the rows as of a revision. Each slice waits for a permit: the hub limits such readers.</summary>
+    /// <param name="owner">The caller who opened the room. Callers take turns at the permits.</param>
     /// <returns>False when that revision was compacted meanwhile.</returns>
     public async Task<bool> LoadAsync(long revision, string? owner, CancellationToken cancellation)
     {

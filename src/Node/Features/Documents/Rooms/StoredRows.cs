@@ -79,7 +79,7 @@ internal sealed class StoredRows
     public long FoldedBytes =>
         Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
-    /// <summary>The combined outline of all rows.</summary>
+    /// <summary>The combined outline of all rows, without <c>Collected</c>. Adding a row changes it in place.</summary>
     public UpdateOutline Union => _union ??= UpdateOutline.Union([.. _rows.Values.Select(static row => row.Outline)]);
 
     public void Add(StoredRow row)
@@ -126,7 +126,7 @@ internal sealed class StoredRows
         return [.. _rows.Values.Where(row => state.Covers(row.Outline)).OrderByDescending(static row => row.Size)];
     }
 
-    /// <summary>Whether a state lacks deleted content that the rows may still have.</summary>
+    /// <summary>Whether a state has dropped (collected) deleted content that no row shows as dropped.</summary>
     public bool HasContentThatIsCollectedIn(UpdateOutline state) =>
         state.Collected is { } collected
         && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected);

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Features.Documents;
 /// <remarks>
 /// An item has an info byte (three flags, and the kind of content), its position in the document, and its content. The
 /// position names its origin and right origin, which are its left and right neighbours when it was inserted, or else
-/// its parent. A garbage-collected item and a gap have only a number of clocks after the info byte.
+/// its parent. <c>Collected</c> and <c>Gap</c> have only a number of clocks after the info byte. <c>Deleted</c> has
+/// lost its content too, but keeps its position.
 /// </remarks>
 internal static class UpdateItem
 {
@@ -56,7 +57,7 @@ internal static class UpdateItem
 
     /// <summary>Reads the rest of an item whose first byte was <paramref name="info"/>.</summary>
     /// <remarks>The item's id is <paramref name="client"/> with its first <paramref name="clock"/>.</remarks>
-    /// <returns>How many clocks the item takes.</returns>
+    /// <returns>How many clocks the item takes. The caller must reject 0.</returns>
     public static long Read(ref WireReader reader, byte info, long client, long clock)
     {
         if (ContentOf(info) is Content.Collected or Content.Gap)
@@ -97,7 +98,7 @@ internal static class UpdateItem
         return slice.Written.ToArray();
     }
 
-    /// <summary>A clock near the middle of an item at which a cut damages no character.</summary>
+    /// <summary>A clock near an item's middle where a cut damages no character; its first if it can't be cut.</summary>
     public static long Middle(ReadOnlySpan<byte> item, ClockRange clocks)
     {
         var half = (clocks.End - clocks.Start) / 2;

@@ -81,7 +81,8 @@ internal static class UpdateMerge
             var isClientsFirstItem = item.Clocks.Client != previousClient;
             if (isClientsFirstItem)
             {
-                // The last part must fit into a row too. If it is full, the head stays with the rest.
+                // The last part must fit into a row too. If it is full, the head stays with the rest. HeadBytes serves
+                // as a margin here, because heads.Length leaves out some of the update's headers.
                 var head = HeadOf(item);
                 if (removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes)
                 {
@@ -134,7 +135,6 @@ internal static class UpdateMerge
         yield return WithOutline(part.Build(noRemovals));
     }
 
-    /// <summary>Pairs an update with its outline: the clocks that it inserts and removes.</summary>
     private static DocumentUpdate WithOutline(byte[] update) =>
         new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
 
@@ -160,7 +160,8 @@ internal static class UpdateMerge
     }
 
     // Yields the items of all updates, ordered by client and clock. Each clock comes once, and known clocks are cut
-    // out. A run is a series of items of one client without a gap.
+    // out. A run is a series of items of one client without a gap. One EncodedItem holds a whole run, which can't be
+    // sliced, until TakeFirst splits off its items.
     private static IEnumerable<EncodedItem> ItemsOf(IEnumerable<byte[]> updates, ClockSet known)
     {
         var runs = new List<EncodedItem>();

@@ -12,6 +12,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>The largest integer that JavaScript counts exactly.</summary>
     public const long MaxSafeInteger = (1L << 53) - 1;
 
+    /// <summary>Limits the nesting of values, so that an editor's message can't overflow the stack.</summary>
     private const int MaxDepth = 500;
 
     private ReadOnlySpan<byte> _rest = bytes;

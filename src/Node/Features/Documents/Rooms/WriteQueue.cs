@@ -5,12 +5,13 @@ namespace RaftCluster.Node.Features.Documents;
 /// time: it calls <see cref="Next"/>, proposes the write, and reports the outcome to <see cref="Finish"/>.
 /// </summary>
 /// <remarks>
-/// There are three kinds of messages. Updates that arrive during one write share the next row. A fold, an editor's
+/// There are four kinds of messages. Updates that arrive during one write share the next row. A fold, an editor's
 /// complete state that replaces many rows, takes several writes, its steps. A save check stores nothing, and is echoed
-/// to its editor once everything before it is stored.
+/// to its editor once everything before it is stored. A placeholder (<c>IsTooLong</c>) stands for an update that was
+/// too long for a row.
 /// <para>
 /// An editor overflows when one of its updates does not fit. Its further updates are then dropped, until its complete
-/// state has been stored instead.
+/// state has been stored instead. A rejected editor, in contrast, is closed, and so gets no echo of a save check.
 /// </para>
 /// </remarks>
 /// <param name="requestState">Requests an editor's complete state.</param>
@@ -154,8 +155,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
     {
-        // Skip an update if the rows already have all that it inserts and removes. Union is the outline of all rows:
-        // the ranges of Yjs clocks that they insert (Items) and remove.
+        // Union is the outline of all rows: the ranges of Yjs clocks that they insert (Items) and remove.
         if (rows.Union.Covers(update.Outline))
         {
             return;
@@ -192,7 +192,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         }
 
         steps.ForEach(_foldSteps.Enqueue);
-        // Without steps, an empty write resolves the message.
+        // The first step resolves the message; without steps, an empty write does. Memory counts the other steps.
         var first = _foldSteps.TryDequeue(out var step) ? step : new RoomWrite();
         first.Resolved.Add(fold);
         return first;

@@ -13,7 +13,6 @@ internal interface IEventSink
     /// <summary>The position of the first event that the sink needs. The reader skips earlier ones.</summary>
     EventPosition NextNeeded { get; }
 
-    /// <summary>Receives the next event.</summary>
     void Add(EventPosition position, EventMetadata metadata);
 
     /// <summary>Reports that there are no more events before a position.</summary>
@@ -22,8 +21,9 @@ internal interface IEventSink
 
 /// <summary>
 /// Reads a subscription's events into a sink, a bounded slice at a time: first all existing rows, if the subscription
-/// starts with them, and then the changes. An event's position is its revision and its index within that revision. Not
-/// thread-safe.
+/// starts with them, and then the changes. An event's position is its revision and its index within that revision,
+/// which also counts the rows and changes that are filtered out. <c>WindowFiller</c> and <c>LaneRefill</c> each call
+/// <c>ReadAsync</c> of their own reader until it returns false, and again after a wake-up. Not thread-safe.
 /// </summary>
 internal sealed class EventReader : IChangeReceiver, IDisposable
 {
@@ -74,7 +74,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _openView = () => _view ??= _store.Read();
         _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
 
-        // RowsAt is the revision of the initial rows, and Next the oldest revision with unfinished events.
+        // RowsAt is the revision of the initial rows, or 0 for none. Next is the oldest revision with unfinished
+        // events, and stays at RowsAt until those rows are done. Both are 0 if a restore has lost the progress.
         var startsWithRows = saved.Next == saved.RowsAt;
         _nextInitialRow = startsWithRows ? new EventPosition(saved.RowsAt, Position: 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
@@ -176,7 +177,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     }
 
     /// <summary>Reads a slice of the initial rows, table by table.</summary>
-    /// <returns>False when they can't be read.</returns>
+    /// <returns>False when the rows can't be read. True after the last row too, because the changes follow.</returns>
     private bool ReadRows(IRowReader view)
     {
         var revision = _nextInitialRow!.Value.Revision;

@@ -12,8 +12,8 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Renders the JSON of events from the history, or from dead letters. It returns null for an event that was compacted,
-/// and for one that gets no memory. Not thread-safe.
+/// Renders the JSON of one batch of events, from the history or from dead letters. It returns null for an event that is
+/// no longer stored, and for one that gets no memory. <c>DeniedBytes</c> tells the two apart. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// An event is a head, <c>{"id":…,"revision":…,"at":…,"attempt":1,</c>, followed by the members of its change,
@@ -122,6 +122,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     {
         var metadata = pending.Metadata!;
         var revision = pending.Position.Revision;
+        // A dead letter that is replayed has its own copy of the change, so it needs no history.
         if (pending.IsLetter)
         {
             return DeadLetters.Find(rows, name, pending.Position) is { } letter ? ComposeLetter(head, letter) : null;

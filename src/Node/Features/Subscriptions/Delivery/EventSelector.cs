@@ -62,7 +62,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return true;
         }
 
-        // A column was missing at that revision. That is accepted if the table has it now, or no longer exists.
+        // A column was missing at that revision. If the table has it now, or no longer exists, waiting can't help.
         return tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } current
             || definition.CheckColumns(current.Definition) is null;
     }
@@ -86,7 +86,6 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return null;
         }
 
-        // The lane becomes null if the filters leave the event out.
         var lane = (ulong?)LaneOf(change.Table, change.Key);
         if (ReadsRows)
         {
@@ -125,8 +124,9 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     }
 
     /// <summary>
-    /// Whether this cluster made a change of a shared row. A lost cluster of the same name has had its own events, so
-    /// its writes do not count when they are copied here.
+    /// Whether this cluster made a change of a shared row. It may have replaced a lost cluster of the same name, whose
+    /// writes have had their events there. With <c>--skip-replaced-events</c>, <c>NamedTime</c> is when this cluster
+    /// took the name, and earlier writes do not count when they are copied here.
     /// </summary>
     private bool IsOwn(IChangeIterator change, string site, Func<IRowReader> rows)
     {
@@ -136,12 +136,14 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return false;
         }
 
-        // The expiry of an old row is a new event.
+        // A delete always counts, because the expiry of an old row is a new event.
         if (_localSite.NamedTime is not { } named || change.Kind == ChangeOperation.Delete)
         {
             return true;
         }
 
+        // A write is the lost cluster's only if its record came unchanged from another site (Sender is not 0), and has
+        // no write since the naming. If the record is gone, the event is delivered rather than dropped.
         var recordKey = SharedRows.RecordKeyOf(Encoding.UTF8.GetString(change.Table), change.Key);
         var view = rows();
         return change.Revision < view.OldestRevision
@@ -174,7 +176,6 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
                 return null;
             }
 
-            // A subscription that lists columns in "changed" ignores updates that change none of them.
             if (beforeUpdate is not null && !HasChangedColumn(_shape.Apply(beforeUpdate.Value), shaped))
             {
                 return null;

@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// EventWindow.Progress.cs saves the window, and EventWindow.Loading.cs restores it on a new leader. For example, the
 /// window has the events 1 to 9, of which 1 to 4 were handed out, and 1 and 3 are finished. A save lists 2 and 4, and
 /// says that reading continues at 5. The events 5 to 9 are "unlisted" (<c>_unlisted</c>), because they can simply be
-/// read again. <c>MarkChanged</c> notes a listed event for the next save.
+/// read again. <c>IncludeInProgress</c> lists an event and all earlier ones. <c>MarkChanged</c> notes a listed event
+/// for the next save, and ignores an unlisted one.
 /// </para>
 /// <para>
 /// A new leader restores 2 and 4 as "saved events", which have only their positions. Its reader starts at 2, supplies
@@ -27,7 +28,6 @@ internal sealed partial class EventWindow
     /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
     public const int MaxEvents = 10_000;
 
-    /// <summary>The maximum memory for them.</summary>
     public const int MaxBytes = 8 << 20;
 
     /// <summary>About how much memory an event takes with its lane, besides its key.</summary>
@@ -87,7 +87,6 @@ internal sealed partial class EventWindow
     /// </summary>
     public bool HasDiscardedProgress { get; private set; }
 
-    /// <summary>How much memory it takes.</summary>
     public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
     /// <summary>
@@ -123,7 +122,7 @@ internal sealed partial class EventWindow
     public void Add(EventPosition position, EventMetadata metadata)
     {
         ReadUpTo(position);
-        // If there is no memory for the next saved event, discard the saved progress from here on.
+        // Without memory for the next saved event, all events from here on are read as new, even the finished ones.
         if (IsNextSavedEvent(position) && !HasMemoryForSavedEvent)
         {
             HasDiscardedProgress = true;
@@ -187,7 +186,7 @@ internal sealed partial class EventWindow
         }
     }
 
-    /// <summary>Begins to refill the parked lanes that have run empty.</summary>
+    /// <summary>Begins to refill the parked lanes that have no changes left. Dead letters do not count.</summary>
     /// <returns>Where to read from; null when there is none.</returns>
     public EventPosition? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
 
@@ -212,8 +211,8 @@ internal sealed partial class EventWindow
     }
 
     /// <summary>
-    /// Records that the lanes being refilled have no more events before a position. Once that reaches the position of
-    /// the first reader, they lack nothing, and are no longer parked.
+    /// Records that the lanes being refilled have no more events before a position. At the first reader's position,
+    /// those lanes lack nothing and are no longer parked, which frees their memory.
     /// </summary>
     public void RefilledUpTo(EventPosition position)
     {
@@ -232,7 +231,7 @@ internal sealed partial class EventWindow
             Insert(new PendingEvent(position, isLetter: true));
         }
 
-        // The letter is new, or was restored from saved progress. In both cases it still lacks its key and its lane.
+        // A new letter lacks its key and its lane, and so does a letter that was restored from saved progress.
         if (_letters.GetValueOrDefault(position) is { Metadata: null } letter)
         {
             SetMetadata(letter, metadata);
@@ -240,7 +239,8 @@ internal sealed partial class EventWindow
     }
 
     /// <summary>
-    /// Converts a change to a dead letter. It keeps its position in its lane, and no longer needs history.
+    /// Converts a change whose dead letter was written, in a subscription that stops a key on failure. The event keeps
+    /// blocking its lane, and no longer needs history.
     /// </summary>
     public void KeepAsLetter(PendingEvent pending)
     {
@@ -301,8 +301,6 @@ internal sealed partial class EventWindow
     {
         (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
 
-        // An unlisted event is only remembered as such. MarkChanged ignores it, and notes a listed one for the next
-        // save.
         if (!IsListed(pending))
         {
             _ = _unlisted.Add(pending.Position);

@@ -1,14 +1,14 @@
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Keeps a subscription's events in order. Each key has a lane, a queue of its events. Only a lane's first event can be
-/// ready, and only while no event of the lane is claimed. An event is either a change from the change log, or a dead
-/// letter that is being replayed. Not thread-safe.
+/// Keeps the events of an <c>EventWindow</c> in order. By default each key has a lane, a queue of its events. A claim
+/// hands events to a worker or a webhook request. Only a lane's first event can be ready, and only while no event of
+/// the lane is claimed. An event is a change from the change log, or a replayed dead letter. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// An event's <c>Claim</c> is 0 while it is not handed out. Its <c>Due</c> is the time of its next attempt: 0 for at
-/// once, and <c>Never</c> if it has no attempts left. Its <c>Metadata.Lane</c> is the number of its lane. A finished
-/// event stays in its queue until it reaches the front.
+/// once, and <c>Never</c> if it has no attempts left. A rate limit makes <c>HasFailed</c> true, but does not count in
+/// <c>Attempts</c>. A finished event stays queued until it reaches the front.
 /// </remarks>
 /// <param name="onSet">Called with each event that <see cref="Set"/> has changed.</param>
 internal sealed class Lanes(Action<PendingEvent> onSet)
@@ -49,7 +49,6 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         if (lane is not null)
         {
             UnscheduleHead(lane);
-            // This is +1 if the event becomes claimed, -1 if it is released, and otherwise 0.
             lane.Claimed += (claim != 0 ? 1 : 0) - (pending.IsClaimed ? 1 : 0);
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
@@ -96,8 +95,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         ];
 
     /// <summary>
-    /// Frees memory by removing a lane's newest changes, as far as reading them again from the change log loses
-    /// nothing.
+    /// Frees memory by removing a lane's newest changes, which the caller reads again from the change log later.
     /// </summary>
     /// <param name="keep">How many changes stay at least; 1 or more.</param>
     /// <returns>The removed ones, oldest first.</returns>
@@ -119,9 +117,8 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
         return removed;
 
-        // Reading again would lose a claim, or that the event is to become a dead letter, or that it has no
-        // attempts left. And a snapshot event, a row that existed when the subscription started, is not in the change
-        // log.
+        // Reading again would lose a claim, a queued dead letter (IsHistoryExpiring), or that no attempts are left. A
+        // snapshot event, a row that existed when the subscription started, is not in the change log at all.
         static bool MustStay(PendingEvent pending) =>
             pending.IsClaimed
             || pending.IsHistoryExpiring
@@ -148,8 +145,8 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
             : [.. _ready.TakeWhile(static pending => !pending.IsSentAlone).Take(maxCount)];
 
     /// <summary>
-    /// Selects the events for one webhook request: one that has failed before, or several that have not. Unlike a
-    /// worker's claim, a request may have several events of one lane, in their order.
+    /// Selects the events for one webhook request: several untried ones, or else one alone. Unlike a worker's claim, a
+    /// request may have several events of one lane, because one response settles them all.
     /// </summary>
     public List<PendingEvent> ForWebhook(int maxCount)
     {
@@ -163,7 +160,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
             : [.. _ready.SelectMany(head => Untried(_lanes[head.Metadata!.Lane])).Take(maxCount)];
     }
 
-    // The events at the front of a lane that have not failed. It stops at the first that has, to keep their order.
+    // An event that was only rate-limited counts as untried. Skipping a tried event would break the order.
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>
         lane.Events.Where(static pending => !pending.IsFinished).TakeWhile(IsUntried);
 

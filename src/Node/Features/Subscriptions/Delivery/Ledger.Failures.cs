@@ -35,8 +35,7 @@ internal sealed partial class Ledger
                 _backoff.OnSuccess();
                 break;
             case DeliveryOutcome.Failed { IsRateLimit: true } limited:
-                // The status 429, or 502 to 504 with Retry-After. FailingSince is 0 if the previous outcome was a
-                // success.
+                // The status 429, or 502 to 504 with Retry-After. FailingSince is 0 after a success.
                 var othersGotThrough = FailingSince == 0;
                 _backoff.OnRateLimit(Now, limited.RetryAfter);
                 events.ForEach(pending => Defer(pending, limited.Why, othersGotThrough));
@@ -64,9 +63,9 @@ internal sealed partial class Ledger
     }
 
     /// <summary>
-    /// Turns the old events of failing keys into dead letters. History is held only for a limited time. If it were
-    /// dropped while an event still needs it, the subscription would be lost for all keys. With <c>StopsOnFailure</c>
-    /// the event stays in its lane, and its dead letter is only a copy that needs no history.
+    /// Turns the old events of failing keys into dead letters; <c>SubscriptionUpkeep</c> calls this periodically. A
+    /// subscription keeps history only for a limited time, its hold. If an event still needed dropped history, no key
+    /// could continue. With <c>StopsOnFailure</c> the event stays in its lane, and its dead letter is only a copy.
     /// </summary>
     /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
     public void DeadLetterOldEvents(long before)
@@ -138,7 +137,7 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
-        // Only an event that fails alone can become a dead letter, so it is sent alone from now on.
+        // A dead letter needs a failure alone. Attempts stays, so this flag must keep the event out of batches.
         pending.IsSentAlone = true;
         // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
         var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
@@ -152,7 +151,8 @@ internal sealed partial class Ledger
         Delay(pending, pause);
     }
 
-    // Counts a failed attempt and schedules the next, or stops retrying. A worker may specify the pause in "after".
+    // Counts a failed attempt and schedules the next, or stops retrying. "after" overrides the pause of the schedule. A
+    // worker's verdict names one event, so that event counts as having failed alone.
     private void Fail(PendingEvent pending, string why, TimeSpan? after, bool failedAlone = true)
     {
         RecordFailure(pending, why);
@@ -209,7 +209,7 @@ internal sealed partial class Ledger
         _ = _pendingDeadLetters.Add(pending);
     }
 
-    // Releases the event from its claim, and makes it due after the pause. The due time 0 means at once.
+    // The claim 0 releases the event, and the due time 0 means at once.
     private void Delay(PendingEvent pending, TimeSpan pause)
     {
         var milliseconds = (long)Math.Min(pause.TotalMilliseconds, MaxPause.TotalMilliseconds);

@@ -40,8 +40,8 @@ internal sealed partial class Ledger
     private readonly SubscriptionDefinition _definition;
     private readonly TimeProvider _time;
 
-    // The id of the cluster that saved the progress, and the revision of the initial rows. The ledger only passes them
-    // on to the next save.
+    // The id of the cluster that saved the progress, and the revision whose rows are delivered before any change (0 for
+    // none). The ledger only passes both on to the next save.
     private readonly ulong _cluster;
     private readonly long _rowsAt;
 
@@ -141,7 +141,7 @@ internal sealed partial class Ledger
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Ends the expired claims, and makes the due retries ready.</summary>
+    /// <summary>Ends expired claims, and makes due retries ready. Each <c>SharedLedger.Change</c> calls it.</summary>
     public void Advance()
     {
         while (_expiries.Count > 0 && _time.GetElapsedTime(_expiries.Min.Since) >= _definition.ClaimFor)
@@ -181,7 +181,7 @@ internal sealed partial class Ledger
         var claim = isPush ? --_lastPushClaim : ++LastClaim;
         events.ForEach(pending => Window.Claim(pending, claim));
         StartClaim(claim, events);
-        // The claim of a push is not saved, so it needs no new version.
+        // A push ends with its leader, so its claim is not saved. A worker's claim must survive an election.
         Version += isPush ? 0 : 1;
         return (claim, events);
     }
@@ -202,7 +202,7 @@ internal sealed partial class Ledger
         _ = CountOpenAndEndIfEmpty(claim);
     }
 
-    /// <summary>Gives a claim its full duration from now.</summary>
+    /// <summary>Gives a claim its full duration from now. A new leader does so too, so nothing is saved.</summary>
     /// <returns>How many events it holds; 0 when it has ended.</returns>
     public int Extend(long claim)
     {
@@ -256,7 +256,7 @@ internal sealed partial class Ledger
         return null;
     }
 
-    /// <summary>Hands nothing out from now on. The first reason stays.</summary>
+    /// <summary>Hands nothing out until <c>Resume</c>. The first reason stays.</summary>
     public void PauseFor(string reason)
     {
         Version += PauseReason is null ? 1 : 0;
@@ -290,6 +290,7 @@ internal sealed partial class Ledger
 
     /// <summary>
     /// Records that dead letters were written. Their keys continue, unless the subscription stops a key on failure.
+    /// <c>Version</c> stays, because the same transaction has saved that progress (see <c>TakeDelta</c>).
     /// </summary>
     public void OnDeadLettersWritten(IReadOnlySet<PendingEvent> events)
     {
@@ -362,7 +363,7 @@ internal sealed partial class Ledger
     {
         if (Window.Find(verdict.Position) is not { } pending)
         {
-            // An event that the window has read, and no longer has, is finished.
+            // The window has read and removed the event, so this is taken for a repeated verdict, which Settle skips.
             return Window.HasPassed(verdict.Position);
         }
 

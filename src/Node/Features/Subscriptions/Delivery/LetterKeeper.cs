@@ -7,11 +7,13 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>
 /// Prepares, counts and replays a subscription's dead letters: the events whose last attempt has failed. A letter is
 /// one row of metadata, plus further rows (its pieces) with a copy of the event. Only <see cref="ProgressSaver"/>
-/// changes them, under its lock.
+/// changes them, under its own lock. Each save calls <c>RecountIfUnsure</c> and <c>Prepare</c>, proposes the rows, and
+/// calls <c>OnSaved</c> once they are applied.
 /// </summary>
 /// <remarks>
 /// A letter passes through three sets of the ledger. In <c>PendingDeadLetters</c> it waits to be written. A replay puts
 /// it into <c>Window.Letters</c>, for another delivery. After that it waits in <c>RedeliveredLetters</c> to be removed.
+/// With <c>StopsOnFailure</c>, a written letter enters <c>Window.Letters</c> at once, like a replayed one.
 /// </remarks>
 internal sealed class LetterKeeper(Subscription subscription, SubscriptionServices services)
 {
@@ -57,7 +59,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
 
     /// <summary>
     /// Whether an event has ended as a dead letter: it has left the window, no replay has delivered it, and its letter
-    /// is stored. Call it under the lock.
+    /// is stored. A worker can no longer report such an event as done. Call it under the ledger's lock.
     /// </summary>
     public bool IsDead(Ledger ledger, EventPosition position) =>
         ledger.Window.Find(position) is null
@@ -178,7 +180,6 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
     /// <param name="removed">The letters that those had, and that the transaction removed.</param>
     public void OnSaved(HashSet<PendingEvent> written, List<EventPosition> redelivered, List<DeadLetter> removed)
     {
-        // _tally also counts the letters that are being written. Stored, which the status shows, does not.
         _tally.Add(-removed.Count, -removed.Sum(static letter => (long)letter.Bytes));
         _mustRecount = false;
         subscription.Ledger.Change(ledger =>
@@ -187,7 +188,6 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
             ledger.RedeliveredLetters.ExceptWith(redelivered);
             ledger.OnDeadLettersWritten(written);
 
-            // Pause the subscription if its letters have now reached their limit.
             if (written.Count > 0)
             {
                 _ = PauseUnlessLetterFits(ledger);

@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </remarks>
 internal sealed class ParkedLanes
 {
-    // For each lane, the first position whose events the window does not have.
+    // For each lane, the position from which its events were skipped. A refill advances _reached instead of this.
     private readonly Dictionary<ulong, EventPosition> _from = [];
 
     // The lanes that may have run empty.
@@ -58,18 +58,20 @@ internal sealed class ParkedLanes
 
     public bool Contains(ulong lane) => _from.ContainsKey(lane);
 
-    /// <summary>Records that the window has none of a lane's events from a position on.</summary>
+    /// <summary>Records that the window has none of a lane's events from a position on. This ends its refill.</summary>
     public void Park(ulong lane, EventPosition from)
     {
         StopWaiting(lane);
         _from[lane] = from;
         _ = _waiting.Add((from, lane));
         _ = _refilling.Remove(lane);
+        // A lane from saved progress may be empty already.
         _ = _candidates.Add(lane);
     }
 
     /// <summary>
-    /// Forgets the lanes that were parked at a position or later, because the window reads all of that again.
+    /// Forgets the lanes that were parked at a position or later, because the window reads all of that again. Only a
+    /// window that is still loading calls this, so no lane is refilling.
     /// </summary>
     public void DiscardFrom(EventPosition position)
     {
@@ -89,7 +91,7 @@ internal sealed class ParkedLanes
         }
     }
 
-    /// <summary>Begins to refill the lanes that have run empty.</summary>
+    /// <summary>Begins to refill the lanes that have run empty. Call it only while no refill is running.</summary>
     /// <returns>Where the second reader begins; null when no lane needs it.</returns>
     public EventPosition? BeginRefill(Func<ulong, bool> isEmpty)
     {
@@ -109,7 +111,9 @@ internal sealed class ParkedLanes
         return _reached;
     }
 
-    /// <summary>Whether a lane needs this event from the second reader.</summary>
+    /// <summary>
+    /// Whether a lane needs this event. The second reader may have started earlier, for another lane.
+    /// </summary>
     public bool Accepts(ulong lane, EventPosition position) => _refilling.Contains(lane) && position >= _from[lane];
 
     /// <summary>

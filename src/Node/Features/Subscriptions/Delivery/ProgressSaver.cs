@@ -8,9 +8,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Writes a subscription's progress and its dead letters to the Raft log, so that a new leader continues from there.
 /// </summary>
 /// <remarks>
-/// A save normally happens only if the ledger's <c>Version</c> has risen, as after a claim or a delivery. Reading past
-/// changes that are no events of this subscription moves only its position. That must be saved too, or the subscription
-/// would hold their history, but it is less urgent: only a save with <c>savesPosition</c> looks for it.
+/// Workers' requests save their claims and verdicts, and <c>SubscriptionUpkeep</c> saves at each tick. A save normally
+/// happens only if the ledger's <c>Version</c> has risen. With <c>savesPosition</c> it also happens for dead letters to
+/// write or remove, and for a position that has merely moved past changes which are no events of this subscription.
+/// That is less urgent, but the subscription would otherwise hold their history.
 /// </remarks>
 /// <param name="loaded">The progress that the store had when the subscription started.</param>
 #pragma warning disable CA1001 // The semaphore has no handle, and late callers may still use it.
@@ -28,7 +29,6 @@ internal sealed class ProgressSaver(
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(5);
 
-    // Lets one save run at a time.
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly ProgressWriter _progressWriter = new();
 
@@ -36,7 +36,7 @@ internal sealed class ProgressSaver(
 
     /// <summary>Saves all that has changed so far. Callers that come together share a transaction.</summary>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    /// <param name="savesPosition">Whether to save even if the only progress is skipped, irrelevant changes.</param>
+    /// <param name="savesPosition">Whether to look for work even if the ledger's version is saved already.</param>
     /// <returns>False when it may not have been saved.</returns>
     public ValueTask<bool> SaveAsync(CancellationToken cancellation, bool savesPosition = false)
     {
@@ -114,7 +114,7 @@ internal sealed class ProgressSaver(
             keeper.RecountIfUnsure();
             using var memory = keeper.Reserve();
 
-            // The next events that are to become dead letters, their letters, and the pieces of their changes.
+            // A dead letter is a row of metadata, plus further rows (pieces) with a copy of its change.
             var (becomingLetters, letters, pieces) = keeper.Prepare(memory);
 
             // The letters' changes may be too long for one entry, so some of their pieces are written ahead. A piece
@@ -158,6 +158,7 @@ internal sealed class ProgressSaver(
                 return false;
             }
 
+            // Encode may now write the next save as a delta on top of this one. Otherwise it writes all progress.
             _progressWriter.Confirm();
             _saved = state;
             if (rows.Count == 0)

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// A subscription's <see cref="Ledger"/> under a lock, for the requests and tasks that share it. It wakes those that a
-/// change lets continue.
+/// A subscription's delivery state, its <see cref="Ledger"/>, under a lock. It wakes the requests and tasks that a
+/// change lets continue. As an <c>IEventSink</c>, it takes the events that the reader finds in the change log, and puts
+/// them into the window: the limited set of unfinished events in memory.
 /// </summary>
 #pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventSink
@@ -24,7 +25,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
 
     public CancellationToken Stopped => _stopped.Token;
 
-    /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
+    /// <summary>Whether the last <c>CheckForLoss</c> found that history with undelivered events is gone.</summary>
     public bool IsLost => _isLost;
 
     bool IEventSink.IsFull => Use(static locked => locked.Window.IsFull);
@@ -32,8 +33,8 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
     EventPosition IEventSink.NextNeeded => Use(static locked => locked.Window.NextNeeded);
 
     /// <summary>
-    /// Runs a function on the ledger under the lock. Unlike <see cref="Change{T}"/>, it neither handles timeouts nor
-    /// wakes waiters.
+    /// Runs a function on the ledger under the lock. The function may change the ledger, but unlike
+    /// <see cref="Change{T}"/>, this neither handles timeouts nor wakes waiters.
     /// </summary>
     public T Use<T>(Func<Ledger, T> read)
     {
@@ -105,6 +106,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
         }
     }
 
+    /// <summary>Checks the condition again only when events are ready, or after <c>WakeWaiters</c>.</summary>
     /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
     public async ValueTask<bool> WaitUntilAsync(Func<Ledger, bool> condition, CancellationToken cancellation)
     {
@@ -136,7 +138,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
         }
     }
 
-    /// <summary>Frees the window's memory. No waiter's continuation runs inside this call.</summary>
+    /// <summary>Frees the window's memory. It wakes no waiter: the subscription's tasks do that as they end.</summary>
     public void Stop()
     {
         _ = _stopped.CancelAsync();
@@ -146,6 +148,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
         }
     }
 
+    // Add wakes nobody, because the reader ends each batch with ReadUpTo.
     void IEventSink.Add(EventPosition position, EventMetadata metadata)
     {
         lock (_gate)

@@ -26,7 +26,7 @@ internal sealed record SubscriptionServices(
 )
 {
     /// <summary>
-    /// The minimum time for which history is retained, with or without a hold; null when only a request drops it.
+    /// The minimum time for which history is retained, whatever a subscription holds; null if only a request drops it.
     /// </summary>
     public TimeSpan? HistoryRetention { get; init; }
 
@@ -37,7 +37,9 @@ internal sealed record SubscriptionServices(
 /// A running subscription on the leader, for one revision of its definition and one Raft term. It hands the events of
 /// its <see cref="Ledger"/> to workers or to a push (a webhook). The ledger has the unfinished events (its window),
 /// with their claims and attempts. <see cref="Filler"/> reads them from the change log, and <see cref="Saver"/> writes
-/// the progress to the Raft log. Thread-safe.
+/// the progress to the Raft log. A worker's request calls <c>Claim</c> and <c>WaitAsync</c> in turn. The pusher calls
+/// <c>WaitForNextAsync</c>, <c>TryNext</c> and <c>Report</c>. A subscription is lost if history with its undelivered
+/// events was dropped. Thread-safe.
 /// </summary>
 internal sealed class Subscription : IDeliveries
 {
@@ -106,11 +108,12 @@ internal sealed class Subscription : IDeliveries
     public SubscriptionOwner Owner { get; }
 
     /// <summary>
-    /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
+    /// Whose share of memory its events count against: a token with a quota has one share for all its subscriptions.
     /// </summary>
     public string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
 
-    // Release 0.4.0 always adds that column, so the receivers of its subscriptions may rely on it.
+    // Whether Debezium's envelope adds the row's key as a column. Release 0.4.0 (state version 6) always adds it, so
+    // the receivers of the subscriptions that it created may rely on it.
     public bool HasKeyColumn => Definition.KeyColumn ?? Owner.IsOfStateVersion6;
 
     public EventIds Ids { get; }
@@ -167,7 +170,6 @@ internal sealed class Subscription : IDeliveries
     /// </summary>
     public Delivery? Claim(int maxCount)
     {
-        // A lost subscription hands out nothing.
         var (claim, events) = Ledger.Change(ledger => Ledger.IsLost ? (0, []) : ledger.Claim(maxCount));
         if (events.Count == 0)
         {
@@ -338,7 +340,7 @@ internal sealed class Subscription : IDeliveries
             End();
         }
 
-        // Wake the waiters, so that they notice that the subscription has stopped.
+        // End wakes no waiter, so they learn here that the subscription has stopped.
         Ledger.WakeWaiters();
 
         async Task RunAsync(CancellationToken stopped)

@@ -9,7 +9,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>How a push renders its events.</summary>
+/// <summary>How a push (a request to a webhook) renders its events.</summary>
 internal enum EventFormat
 {
     Json,
@@ -53,7 +53,6 @@ internal sealed record SubscriptionDefinition
     /// <summary>What the keys begin with.</summary>
     public string Prefix { get; init; } = "";
 
-    /// <summary>The kinds of changes that it delivers.</summary>
     public ImmutableArray<ChangeOperation> On { get; init; } = Operations;
 
     /// <summary>Filters on the row after the change, or before a delete.</summary>
@@ -71,10 +70,10 @@ internal sealed record SubscriptionDefinition
     /// <summary>Whether it includes changes of shared tables that originated at other sites.</summary>
     public bool IncludesOtherSites { get; init; }
 
-    /// <summary>For how long it keeps history from being dropped.</summary>
+    /// <summary>For how long it keeps the history of its unfinished events from being dropped.</summary>
     public TimeSpan Hold { get; init; } = DefaultHold;
 
-    /// <summary>How long a claim lasts.</summary>
+    /// <summary>How long a worker may keep the events that it has taken, before their attempt fails.</summary>
     public TimeSpan ClaimFor { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The pauses between attempts. The default is the schedule that Standard Webhooks suggests.</summary>
@@ -89,13 +88,12 @@ internal sealed record SubscriptionDefinition
 
     public EventFormat Format { get; init; }
 
-    /// <summary>Whether Debezium's envelope adds the key to a table's rows; null if the request does not say.</summary>
+    /// <summary>Whether Debezium's envelope adds the key to rows. For null, <c>Subscription</c> decides.</summary>
     public bool? KeyColumn { get; init; }
 
     /// <summary>The receiver; null when workers take the events.</summary>
     public PushTarget? Push { get; init; }
 
-    /// <summary>The prefix in UTF-8.</summary>
     public byte[] PrefixBytes() => Encoding.UTF8.GetBytes(Prefix);
 
     /// <summary>
@@ -104,7 +102,7 @@ internal sealed record SubscriptionDefinition
     /// </summary>
     public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), seed: HasTotalOrder ? 1 : 0);
 
-    /// <summary>Checks the columns that it names against its table.</summary>
+    /// <summary>Checks the columns that it names. A free table takes any JSON object, so all names fit.</summary>
     public ValidationError? CheckColumns(TableDefinition table)
     {
         if (RowFilter.Bind(Where.Select(Core.Tables.Where.Parse)!, table, out _) is { } unfit)
@@ -203,7 +201,6 @@ internal sealed record SubscriptionDefinition
         Duration.TryParse(text, out var time) ? time : throw new InvariantException($"'{text}' is no stored time");
 }
 
-/// <summary>A definition as JSON.</summary>
 internal sealed record StoredSubscription(
     string? Table,
     string? Prefix,
@@ -222,7 +219,7 @@ internal sealed record StoredSubscription(
     StoredPush? Push
 );
 
-/// <summary>A push as JSON. Each header's value is null, because the values are secret and stored elsewhere.</summary>
+/// <summary>A push as JSON. The headers' secret values are stored elsewhere. <c>Most</c> is <c>Max</c>.</summary>
 internal sealed record StoredPush(
     string Url,
     Dictionary<string, string?> Headers,
@@ -231,7 +228,6 @@ internal sealed record StoredPush(
     int Most
 );
 
-/// <summary>What subscriptions store as JSON.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull

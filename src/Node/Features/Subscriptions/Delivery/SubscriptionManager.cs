@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Runs all subscriptions on the leader. It loads each from its stored definition, reloads it when that changes, and
-/// triggers its periodic saving. In a cluster without subscriptions it only polls for new ones.
+/// triggers its periodic saving. In a cluster without subscriptions it only polls for new ones. A request calls
+/// <c>LeadsAsync</c> first, and then <c>TryFind</c> or <c>FindAll</c>.
 /// </summary>
 internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyncDisposable
 {
@@ -30,7 +31,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     private long _term;
     private long _confirmedTerm;
 
-    /// <summary>Sends the events of subscriptions with a push; null when this node can't.</summary>
+    /// <summary>Sends the events of subscriptions with a webhook; null when this node can't.</summary>
     public IPusher? Pusher { get; set; }
 
     public SubscriptionServices Services => services;
@@ -89,8 +90,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
             using var rows = services.Hub.Store.Read();
             var row = SubscriptionRow.RowOf(rows, name);
-            // Keep the running instance if it has the current definition. Otherwise end it, and load the subscription
-            // again.
+            // An instance stops itself if a task fails or a save finds it outdated, and is then loaded again here.
             if (
                 _served.TryGetValue(name, out found)
                 && found.Revision == row?.Revision
@@ -130,7 +130,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     public List<SubscriptionStatus> GetStatuses() =>
         Served().ConvertAll(static subscription => subscription.GetStatus());
 
-    /// <summary>Saves how far each subscription has read, so that none holds history that it does not need.</summary>
+    /// <summary>Saves how far each subscription has read, so that a compaction retains no needless history.</summary>
     public async Task SavePositionsAsync(CancellationToken cancellation)
     {
         if (DefinedNames().Count > 0 && await LeadsAsync(confirms: false, cancellation))

@@ -11,11 +11,12 @@ internal sealed record Obstacle(string Node, string Why);
 /// <summary>
 /// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
 /// placement is planned from this. A member reports its disk's id, whether that is low on space, its zone, and its
-/// weight (its relative share of the partitions). Thread-safe.
+/// weight (its relative share of the partitions). The monitor has no timer: <c>PartitionMover</c> calls
+/// <see cref="RefreshAsync"/> in each round, and so do the operators' commands that need fresh responses. Thread-safe.
 /// </summary>
 internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer server)
 {
-    /// <summary>A member that takes longer to respond is reported as silent.</summary>
+    /// <summary>A member that takes longer to respond is listed in <see cref="Obstacles"/>.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(400);
@@ -125,7 +126,6 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     public PlacementSettings WithReports(PlacementSettings settings)
     {
         var all = services.Gossip.Members;
-        // Drop the settings of former members.
         var former = settings.Members.Keys.Except(all).ToList();
         if (former.Count > 0 && !AwaitsMembersAfterRecovery(settings))
         {
@@ -144,7 +144,6 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         return settings;
     }
 
-    /// <summary>Combines a member's stored settings with its last reply.</summary>
     private MemberPlacement Combine(string node, MemberPlacement stored, DiskReply reported, bool storesIsFull)
     {
         var before = HasRejoined(stored, reported) ? new MemberPlacement() : stored;

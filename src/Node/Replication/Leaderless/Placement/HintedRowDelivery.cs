@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, A, B and C own a partition, and D has stood in for C. While C is down, D sends the rows to A and B and
 /// keeps them: a partial delivery. Once C responds, D sends them to all three, and removes them.
 /// <para>
-/// Usually there are none, and looking for them must be cheap. So what was found empty is not searched again until its
-/// owners change or its write counter rises. That rule holds for all placed tables together (<see cref="IsDue"/>), for
-/// each table, and for each partition.
+/// Usually there are none, and looking for them must be cheap. So a table that had none is not searched again until its
+/// owners change or its write counter rises. <c>ReplicaMaintenance</c> applies that rule to all tables together
+/// (<see cref="IsDue"/>) before it starts a pass. A partition that had no rows at all needs only its write counter.
 /// </para>
 /// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)

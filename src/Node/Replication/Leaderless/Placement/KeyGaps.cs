@@ -13,7 +13,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// partition has nothing from "b" to "x", so the following pages skip that range there. All keys here are storage keys,
 /// which start with their partition's id. A range includes its <c>From</c>, and excludes its <c>To</c>.
 /// </remarks>
-/// <param name="writeCountOf">A count that rises with each write of a partition, before it is acknowledged.</param>
+/// <param name="writeCountOf">
+/// A count that rises with each write of a partition: after reads can see the write, and before it is acknowledged.
+/// </param>
 internal sealed class KeyGaps(Func<long, long> writeCountOf)
 {
     /// <summary>
@@ -47,7 +49,7 @@ internal sealed class KeyGaps(Func<long, long> writeCountOf)
                 .ToDictionary(partition => partition, writeCountOf)
         );
 
-    /// <summary>Empties the cache.</summary>
+    /// <summary>Empties the cache. <c>WriteCounts</c> calls this when it forgets a dropped table's counts.</summary>
     public void Clear()
     {
         lock (_gate)
@@ -66,7 +68,8 @@ internal sealed class KeyGaps(Func<long, long> writeCountOf)
     private static long SizeOf((byte[] From, byte[] To) gap) => gap.From.Length + gap.To.Length + OverheadPerGap;
 
     /// <summary>
-    /// If a scan of a range starts in a known gap, returns the range without that gap; otherwise null.
+    /// If a scan of a range starts in a known gap, returns the range without that gap; otherwise null. If the gap
+    /// reaches beyond the range, the result ends before it starts, and so is empty.
     /// </summary>
     private (byte[] From, byte[] To)? Narrow(byte[] from, byte[] to, bool descending)
     {

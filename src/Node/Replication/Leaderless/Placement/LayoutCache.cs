@@ -140,7 +140,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         }
     }
 
-    /// <summary>Clears the cache, because this node's disk has another id or other tables.</summary>
+    /// <summary>Clears the cache after this node's disk has got a new id, or has lost tables to a recovery.</summary>
     public void Reset()
     {
         lock (_gate)
@@ -152,7 +152,6 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         }
     }
 
-    /// <summary>Forgets the layouts of dropped tables.</summary>
     public void Prune(TableRouter tables)
     {
         foreach (var table in _layouts.Keys.Where(tables.IsGone))
@@ -162,8 +161,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     }
 
     /// <summary>
-    /// Appends a layout request to an outgoing frame, for each placed table that its requests refer to. The receiver
-    /// serves it with <see cref="Respond"/>, and this node reads the response with <see cref="ReceiveLayouts"/>.
+    /// Appends a layout request for each placed table in a frame that <c>ReplicaQueue</c> is about to send. The
+    /// receiver calls <see cref="Respond"/> after the frame's writes are on disk, so a coordinator learns of any fence
+    /// that preceded its write. The queue then passes the responses to <see cref="ReceiveLayouts"/>.
     /// </summary>
     public void AddLayoutRequests(List<ReplicaRequest> requests)
     {
@@ -250,7 +250,6 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         return _layouts.GetValueOrDefault(table);
     }
 
-    /// <summary>Reads the placement rows again if they have changed since the last time.</summary>
     private void RefreshIfLogChanged()
     {
         if (Volatile.Read(ref _rowsVersion) != rows.Version)

@@ -3,8 +3,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Limits the concurrent partition moves to each disk, on the leader, to find out how much fits on a disk that is too
 /// small for its share. Moves that make a disk low on space (an overflow) are cancelled, and it then gets a quarter as
-/// many at a time. If a single move makes it low, it counts as full: it keeps what it has, and gets nothing for a
-/// while. Thread-safe.
+/// many at a time. A disk that overflows while its limit is one move counts as full: it keeps what it has, and gets
+/// nothing for a while. <c>PartitionMover</c> reports the overflows, and obeys the limits. Thread-safe.
 /// </summary>
 /// <remarks>
 /// For example, 32 moves make a disk low. After a pause of 3 s it gets 8 at a time, after another overflow 2, and then

@@ -114,6 +114,8 @@ internal sealed partial class PartitionJobs
             return 0;
         }
 
+        // RunSmallAsync compares one page, and returns how many of the first partitions that has finished. It finishes
+        // none if a partition no longer has the listed version of its replica set.
         var remaining = moves.ConvertAll(move => (move.Fill.Partition, move.ReplicaSet.Version));
 
         // These pages follow each other, so on a long link a second one is slower than separate jobs.

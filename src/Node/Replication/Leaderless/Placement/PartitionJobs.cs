@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Runs long jobs on a partition at another node's request: a fill, which fetches its rows for a move, or a repair,
-/// which compares its replicas now. The other node polls by repeating its request, and gets the result once there is
-/// one.
+/// which compares its replicas for an operator. The other node polls by repeating its <see cref="Request"/>, which
+/// <c>ReplicaServer</c> passes to <see cref="Respond"/>. <see cref="ResultOf"/> then reads the response.
 /// </summary>
 /// <remarks>
 /// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
@@ -46,7 +46,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     /// <param name="kind"><see cref="ReplicaRequestKind.Fill"/> or <see cref="ReplicaRequestKind.Repair"/>.</param>
     /// <param name="ticket">
     /// Distinguishes the job from earlier ones. For a fill, it is the version of the table's layout (the list of its
-    /// partitions' owners) in which the move started.
+    /// partitions' owners) in which the move started. For a repair, it is a random number.
     /// </param>
     /// <param name="sources">The owners to compare with, as a bit mask over their indexes in the replica set.</param>
     public static ReplicaRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>

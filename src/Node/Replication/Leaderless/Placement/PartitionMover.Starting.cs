@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class PartitionMover
 {
     /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
-    /// <param name="current">Its committed layout.</param>
+    /// <param name="current">The table's committed layout.</param>
     /// <param name="layouts">
     /// The layouts to commit next, by partition number. The caller has already ended the finished moves in them, and
     /// this method adds the new ones.
@@ -34,8 +34,8 @@ internal sealed partial class PartitionMover
         // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
-        // If a full batch of moves has ended in one commit, the partitions are small, and the commits take most of the
-        // time. So the next batch is larger.
+        // If all running moves end in this one commit, and fill a batch (Maximum), the partitions are small. Commits
+        // then take most of the time, so the next batch is larger.
         var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(current, layouts) >= MoveLimits.Maximum;
 
         // The numbers of the partitions to move. Those with the fewest surviving disks come first. A disk survives
@@ -81,7 +81,7 @@ internal sealed partial class PartitionMover
         bool HasCompletePlan(int number) => plan[number].Length == planner.Replicas && planner.Replicas > 0;
     }
 
-    /// <summary>Counts the partitions whose next owners in the committed layout have become their owners.</summary>
+    /// <summary>Counts the completed moves. Completing reuses the array <c>Next</c>, so references are equal.</summary>
     private static int CountCompletedMoves(TableLayout committed, PartitionLayout[] layouts) =>
         committed.Partitions.Where((before, number) => layouts[number].Owners == before.Next).Count();
 

@@ -50,14 +50,15 @@ internal sealed partial class PartitionMover(
 
     /// <summary>
     /// For each table, the input of the last round that found no move to start or to end: the version of its layout,
-    /// the revision of its definition, and the members. It is not planned again until one of them changes.
+    /// the revision of its definition, and the members. It is not planned again until one of them changes. A round
+    /// whose moves are paused is stored too. The members include the settings, so resuming counts as a change.
     /// </summary>
     private readonly ConcurrentDictionary<long, (long Version, long Definition, MemberStates Members)> _idlePlans = [];
 
     /// <summary>The input of the last round that found all tables at rest. It makes rounds skip the tables.</summary>
     private (JobInputs Inputs, MemberStates Members)? _allAtRestWith;
 
-    /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
+    /// <summary>Runs until no table needs another round, or this node is no longer the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (services.Layouts.Rows.IsLeader)

@@ -41,7 +41,8 @@ internal sealed class PlacedPage(
     /// </summary>
     public List<ReplicaPage> Pages { get; } = [new(range, [])];
 
-    /// <summary>The error if some partition has too few responses for these options; otherwise null.</summary>
+    /// <summary>The error if some partition has too few responses in <see cref="ReadAsync"/>; otherwise null.</summary>
+    /// <param name="requested">Usually the read's own options. A backup requires a majority, whatever it read.</param>
     public RowOutcome.TooFewReplicas? CheckQuorums(RowOptions requested)
     {
         foreach (var partition in _partitions)
@@ -101,8 +102,8 @@ internal sealed class PlacedPage(
     /// Whether the pages so far fit the reserved memory, which <c>TryCover</c> enlarges if the budget allows.
     /// </summary>
     /// <remarks>
-    /// A reservation is made for a read with two pages, and is asked for the length of one. Here more nodes may
-    /// respond, so the total is split in two: four pages of 1 MiB are covered as two of 2 MiB.
+    /// <c>TryCover</c> takes the length of one page, and reserves for two such pages and their merge. Here more nodes
+    /// may respond, so the total is split in two: four pages of 1 MiB are covered as two of 2 MiB.
     /// </remarks>
     private bool FitsMemory(RecordReservation? reservation)
     {
@@ -206,6 +207,7 @@ internal sealed class PlacedPage(
             }
         }
 
+        // The page is kept even if it counts for no quorum. Records are merged, so an older one hides no newer one.
         if (responses is [var reply])
         {
             Pages.Add(PartitionList.Read(range, reply));

@@ -121,7 +121,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         {
             if (!responding.Contains(disk))
             {
-                // The default result counts as unfinished.
+                // The default result counts as unfinished. It also reports the partitions of which no owner responds.
                 return (disk.Node, default(ComparisonResult));
             }
 

@@ -23,8 +23,8 @@ internal sealed partial class Placement
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
         // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So for
-        // a while, a delete must leave a tombstone even if it finds no row. Tell the replicas that before the table
-        // takes writes again. The list is empty, because it is not known yet which disks are lost.
+        // a while, a delete under the rule "newest" leaves a tombstone even if it finds no row. The probes below carry
+        // that gossip state to the replicas before the table takes writes again. The lost disks are not known yet.
         services.Gossip.ExpectReturningRows(losses: []);
 
         // Find the disks in the table's layout that still respond.

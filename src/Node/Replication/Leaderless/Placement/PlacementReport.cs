@@ -26,10 +26,9 @@ internal sealed record PlacementReport(
     IReadOnlyList<string> Warnings
 )
 {
-    /// <summary>How many partitions are moving.</summary>
     public int Moving => Layout.Partitions.Count(layout => layout.IsMoving);
 
-    /// <summary>How many partitions lack a replica, because an owner was removed or has no such disk.</summary>
+    /// <summary>How many partitions lack a replica, because an owner was removed or has lost its disk.</summary>
     public int Degraded { get; init; }
 
     /// <summary>The members that block moves or a removal, because they are silent or low on space.</summary>

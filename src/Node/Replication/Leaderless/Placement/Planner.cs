@@ -45,7 +45,7 @@ internal sealed class Planner
     /// </summary>
     private readonly int _zonesAtMax;
 
-    /// <summary>Creates a planner for one plan.</summary>
+    /// <summary>Creates a planner for the members that have a weight.</summary>
     /// <param name="n">How many replicas a row should have.</param>
     /// <param name="table">The table's name. Tables prefer different members, so that small ones spread too.</param>
     public Planner(IEnumerable<Candidate> members, int n, string table)
@@ -91,7 +91,7 @@ internal sealed class Planner
     public static ulong Rank(long partition, string node) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node), partition);
 
-    /// <summary>Computes the plan.</summary>
+    /// <summary>Computes the plan. A planner keeps its assignments, so call this only once.</summary>
     /// <param name="current">The current owners of each partition.</param>
     /// <returns>
     /// The owners of each partition; fewer than <see cref="Replicas"/> where no accepting member fits.
@@ -129,7 +129,7 @@ internal sealed class Planner
                 .Select(disk => indexes.GetValueOrDefault(disk.Node, None))
                 .Where(index => index != None);
 
-            // When there are too many owners, as after n was lowered, the least loaded stay.
+            // When there are too many owners, as after n was lowered, those with the lowest load so far stay.
             var inOrder =
                 disks.Length > Replicas ? stillMembers.OrderBy(LoadWithOneMore).ToList() : stillMembers.ToList();
             foreach (var member in inOrder)

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Implements sloppy quorums for placed tables. While owners of a partition are unreachable, other members (stand-ins)
-/// store its rows and serve them. <see cref="HintedRowDelivery"/> later delivers those rows to the owners.
+/// store its rows and serve them. <c>Quorums</c> turns to them after it has tried the owners, and
+/// <see cref="HintedRowDelivery"/> later delivers those rows to the owners.
 /// </summary>
 internal sealed class StandIns(LeaderlessServices services)
 {
@@ -28,7 +29,8 @@ internal sealed class StandIns(LeaderlessServices services)
     /// <summary>Reads a row from stand-ins and from this node's replica.</summary>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="canContinue">
-    /// Whether the request can continue without a record, and so does not wait for slow nodes.
+    /// Whether the request can continue without a record: it is a write, or a read to which an owner has responded. It
+    /// then waits for slow nodes only once, for <see cref="_lateAfter"/>.
     /// </param>
     /// <returns>
     /// The records of those that have one. A stand-in without the row is no evidence that the row is absent.
@@ -74,7 +76,7 @@ internal sealed class StandIns(LeaderlessServices services)
     /// <param name="targetCount">How many stand-ins get it: one for each unreachable owner.</param>
     /// <param name="requiredCount">
     /// How many the request waits for: as many as its quorum lacks. For example, with w=2 and two of three owners down,
-    /// two stand-ins get the row, and the request waits for one.
+    /// two stand-ins get the row, and the request waits for one. With 0 or less, it waits for none.
     /// </param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>

@@ -40,7 +40,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
             [.. owners.Select(disks => new PartitionLayout(FirstVersionOf(epoch), disks, Next: []))]
         );
 
-    /// <summary>Reads only the version from an encoded layout, where it follows the format byte.</summary>
+    /// <summary>Reads only the version, after the format byte. For other bytes, <c>Read</c> throws the error.</summary>
     /// <exception cref="InvalidDataException">The bytes are not a layout that this release knows.</exception>
     public static long VersionOf(ReadOnlySpan<byte> encoded) =>
         encoded is [Format, ..] && encoded.Length > sizeof(long)

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Builds a row's new record in a table that keeps concurrent versions: it decides which of the existing versions stay
-/// next to a new one. Besides those that the writer has read, it drops those that have expired or have the same value.
-/// Clients never see these, and so never replace them. They would pile up when a client rewrites a row periodically.
+/// Builds a row's new record in a table that keeps concurrent versions, for <c>VersionedWrite</c> after the read phase.
+/// It decides which of the existing versions stay next to a new one. Besides those that the writer has read, it drops
+/// those that have expired or have the same value. Such versions would pile up when a client rewrites a row
+/// periodically without reading it.
 /// </summary>
 /// <remarks>
 /// For example, a row has the versions "a", "b" and "c", and a client that has read only "a" puts "c". The new version
@@ -78,7 +79,7 @@ internal static class ConcurrentVersions
     }
 
     /// <summary>
-    /// Encodes the row with the new version and the remaining ones, or rejects it if it has too many versions or bytes.
+    /// Encodes the row with the new version and the remaining ones. Too many versions, origins or bytes reject it.
     /// </summary>
     private static StampedWrite Encode(
         RowVersions row,

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The class coordinates the requests for single rows of tables without a leader. A write first reads its row from a
 /// quorum (the read phase), and this part has the checks before and after that. Each returns the rejection, or null to
 /// continue. <c>records</c> has the responses of the read phase, and <c>row</c> is their merge, with its version vector
-/// in <c>Seen</c>. <c>Tombstones.Latest</c> gives the time of the newest write in such a vector.
+/// in <c>Seen</c>. <c>Tombstones.Latest</c> gives the time of the newest write in such a vector. A sloppy request may
+/// settle for one replica's response or one stand-in's record instead of a quorum (<c>HasQuorumOrSloppyResponse</c>).
 /// <para>
 /// Several checks keep a retry from undoing a later write. For example, a client puts x=1, and the response is lost.
 /// Another client puts x=2. Applying a retry of the first put, or its delayed first attempt, would bring x=1 back.
@@ -45,8 +46,8 @@ internal sealed partial class LeaderlessRows
         ?? CheckContext(write, row, liveVersions);
 
     /// <summary>
-    /// Rejects a write whose read phase got too few responses. A sloppy write that does not depend on the stored row
-    /// may continue anyway, because stand-ins can take it.
+    /// Rejects a write whose read phase got too few responses. A sloppy write to a placed table continues anyway if
+    /// it does not depend on the stored row, because stand-ins (members that are no owners) can take it.
     /// </summary>
     private static RowOutcome.TooFewReplicas? RejectIfReadQuorumIsMissing(
         in VersionedWrite write,
@@ -74,7 +75,7 @@ internal sealed partial class LeaderlessRows
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
         !requested.IsDelete && services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null;
 
-    /// <summary>Rejects an abandoned attempt or a retry, if it could undo a later write.</summary>
+    /// <summary>Rejects an attempt whose client has given up, and a retry that could undo a later write.</summary>
     private RowOutcome.RetryRejected? RejectUnsafeAttempt(
         in VersionedWrite write,
         RowVersions row,
@@ -147,7 +148,7 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
-    /// requested state.
+    /// requested state. <paramref name="record"/> is the row encoded, to compare with what that attempt has read.
     /// </summary>
     private bool MayUndoLaterWrite(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {

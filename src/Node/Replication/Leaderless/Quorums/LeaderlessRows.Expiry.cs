@@ -15,7 +15,7 @@ internal sealed partial class LeaderlessRows
     /// writes the changed record to a quorum.
     /// </summary>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
-    /// <param name="options">The quorum options.</param>
+    /// <param name="options">How many replicas must respond.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table,
@@ -26,7 +26,7 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        // 1. Check the request.
+        // 1. Check the request. It writes a record, and a low disk accepts only deletes.
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation);
@@ -62,7 +62,8 @@ internal sealed partial class LeaderlessRows
         var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
 
-        // 3. Decide from what was read whether the row may be changed. Each check returns its error, or null.
+        // 3. Decide from what was read whether the row may be changed. Each check returns its error, or null. The
+        // change needs the stored row, so unlike a sloppy put it never continues without any response.
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
@@ -79,7 +80,8 @@ internal sealed partial class LeaderlessRows
             return CountInMetrics(repairError ?? missing);
         }
 
-        // A retry must not undo a write that followed its first attempt, such as a put with another TTL.
+        // A retry must not undo a write that followed its first attempt, such as a put with another TTL. A retried put
+        // passes if the row already has its value. A TTL counts from now, so this request has no such exception.
         if (retry is not null && MayBeWrittenSinceFirstAttempt(retry, row, records))
         {
             return CountInMetrics(RejectRetry(table.Definition, retry, row));

@@ -55,7 +55,8 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Reads the row from all reachable replicas, for a client that has seen writes which the quorum lacks. It returns
-    /// the merge of that with <paramref name="records"/>; null if the merge can't be decoded.
+    /// the merge of that with <paramref name="records"/>; null if the merge can't be decoded. It does not wait for more
+    /// memory, as <c>ReadQuorumAsync</c> does: the caller rejects the request if the writes stay missing.
     /// </summary>
     private async ValueTask<RowVersions?> ReadAllReplicasAsync(
         LocalReplica replica,

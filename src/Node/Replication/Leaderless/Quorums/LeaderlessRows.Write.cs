@@ -70,7 +70,8 @@ internal sealed partial class LeaderlessRows
             row = fromAll ?? row;
         }
 
-        // 3. Decide from what was read whether the write is rejected, or has nothing to store.
+        // 3. Decide from what was read whether the write is rejected, or has nothing to store. CheckAfterRead also
+        // rejects an attempt that its client has retried meanwhile.
         var liveVersions = RowView.Live(row, services.Clock.Now).Count;
         if (CheckAfterRead(table, write, records, options, row, liveVersions) is { } rejection)
         {
@@ -182,8 +183,8 @@ internal sealed partial class LeaderlessRows
             return true;
         }
 
-        // A replica that was not read may have the row. That is ruled out only if a majority was read, and w is left at
-        // a majority (null). With w=1, for example, an acknowledged put may be on just the replica that was not read.
+        // A replica that was not read may have the row. With w=1, for example, an acknowledged put may be on just that
+        // one. So the read is trusted only if it had a majority, and neither the request nor the table sets w.
         if (options.W is not null || !delete.HasMajority)
         {
             return true;

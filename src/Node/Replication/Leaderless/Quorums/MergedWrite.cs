@@ -28,7 +28,6 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     {
         // What has expired counts as deleted. Merged is null if no replica has the row.
         var unexpired = MergedRowExpiry.At(stored.Merged ?? MergedRow.None, write.Clock.Now);
-        // The client may be retrying without knowing it, and others may have changed the row since its first attempt.
         if (MayRepeatEarlierAttempt(unexpired))
         {
             return new StampedWrite(new RowOutcome.RetryRejected());
@@ -179,7 +178,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
 
     /// <summary>
     /// Whether this may be a retry that the client can't recognize as one, and the row has changed since the client's
-    /// read. The change may be its own earlier attempt, so applying it again could undo what others did since.
+    /// read. The change may be its own earlier attempt, so applying it again could undo what others did since. For a
+    /// put without a context, any existing row counts as a change. Steps always pass this check.
     /// </summary>
     private bool MayRepeatEarlierAttempt(MergedRow row) =>
         write.MayRepeatEarlierAttempt(row.Exists, hasChanged: HasChangedSinceClientRead(row));

@@ -37,7 +37,7 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     /// <summary>The quorum that is required.</summary>
     protected Quorum Quorum => quorum;
 
-    /// <summary>Receives a replica's response; null when none will come.</summary>
+    /// <summary>The replica's <c>ReplicaQueue</c> calls this once, on any thread; null if no response comes.</summary>
     public abstract void OnResponse(int replicaIndex, ReplicaResponse? response);
 
     /// <summary>

@@ -162,7 +162,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             return collected;
         }
 
-        // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
+        // Only a read gets here. No stand-in has the row, and the owners may only have seemed down, so wait for one.
         var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation);
         return fromOwner.HasQuorumOrSloppyResponse ? fromOwner : collected;
     }

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// For example, the local record has 1 MiB, so 3 MiB are reserved. A response of 2 MiB is still accepted. For one of
-/// 5 MiB, the reservation must grow to 15 MiB.
+/// 5 MiB, the reservation must grow to 15 MiB. A request calls <c>AcquireAsync</c>, then <c>TryCover</c> for the
+/// records that arrive, on any thread, and starts over if <c>IsTooSmall</c> is true at the end of its read.
 /// </remarks>
 /// <param name="pool">The budget.</param>
 /// <param name="rule">The table's conflict rule.</param>

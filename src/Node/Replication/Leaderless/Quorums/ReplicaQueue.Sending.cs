@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Sends a frame (a batch of requests) to the other replica, and handles its responses, its delay or its failure. Each
 /// request has a waiter, which receives its response. A frame may be repeated after later ones, so no request relies on
 /// their order. The other node counts as down for a few seconds after a failed attempt.
+/// <para>
+/// ReplicaQueue.cs queues the requests in <c>_waiting</c>, and calls <c>Send</c>. Its <c>DequeueFrame</c> moves the
+/// next frame to <c>_inFlight</c>, or returns null if none may go yet. <c>_isDue</c> says that the waiting requests
+/// should go as soon as the frames in flight allow. <c>_isLate</c> makes new requests prefer other replicas.
+/// </para>
 /// </content>
 internal sealed partial class ReplicaQueue
 {
@@ -197,7 +202,7 @@ internal sealed partial class ReplicaQueue
         Pending[] delayed;
         lock (_gate)
         {
-            // The timer that calls this is never cancelled, so the frame may have ended meanwhile.
+            // The timer for late frames calls this too. It is never cancelled, so the frame may have ended meanwhile.
             _isLate = _inFlight.Count > 0;
             delayed = _isLate ? [.. _inFlight.SelectMany(static frame => frame), .. _waiting] : [];
         }

@@ -49,7 +49,6 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
-        // Only a write that its client knows to be a retry is announced.
         if (retry is not { Kind: RetryKind.Repeat })
         {
             return retry;
@@ -106,8 +105,9 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
         NotifyAllInBackground(table, quorum, request);
 
-        // Those responses are discarded. So send it once more, which is harmless, and collect a quorum of responses.
-        // A ReadRound does that for any request, although it calls the responses records.
+        // NotifyAllInBackground discards its responses. So send the request once more, which is harmless, and collect a
+        // quorum of responses. A ReadRound does that for any request, although it calls the responses records. The
+        // local response counts even if this replica has lost rows, because it comes from the AttemptLog.
         var localResponse = services.Local.Attempts.Announce(payload);
         var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);

@@ -96,7 +96,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     }
 
     /// <summary>
-    /// Reads the first page of a range from a quorum. Without a <paramref name="reservation"/>, memory is not limited.
+    /// Reads the first page of a range from a quorum. Without a <paramref name="reservation"/>, as for a backup, memory
+    /// is not limited. If the reservation ends up too small, the caller must discard the result, even an error.
     /// </summary>
     /// <returns>
     /// The error, or a page for each replica that counts. Those of other replicas may omit the records that the local

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Collects the acknowledgements of one write to a row's replicas. For each replica that fails it leaves a hint: a
-/// reminder to send it the row later. With w=1 it waits for the local disk, so that r=1 on this node returns the write.
+/// Collects the acknowledgements of one write to a row's replicas. For each other replica that rejects the write or
+/// does not respond, it leaves a hint. With w=1 it waits for the local disk, so that r=1 on this node returns the
+/// write. A node that is no replica of the row has the <c>LocalIndex</c> -1, which equals <c>NoReplica</c>.
 /// </summary>
 /// <remarks>
 /// It also reports isolated writes to <see cref="IsolatedWrites"/>: those that may be acknowledged although they reach
@@ -59,7 +60,10 @@ internal sealed class WriteRound(
         OnResult(replicaIndex, isCounted);
     }
 
-    /// <summary>Counts whether a replica has the record on its disk.</summary>
+    /// <summary>
+    /// Counts whether a replica has the record on its disk. <c>Quorums</c> calls this directly for the replicas that
+    /// get no request: the local one, and those that a read has found up to date.
+    /// </summary>
     public void OnResult(int replicaIndex, bool isStored)
     {
         if (isStored)

@@ -63,7 +63,8 @@ internal sealed class AbandonedRows(
     }
 
     /// <summary>
-    /// Sets aside the rows of each pending loss, and records the loss as handled. Only one call may run at a time.
+    /// Sets aside the rows of each pending loss, and records the loss as handled. <c>ReplicaMaintenance</c> repeats
+    /// this while a loss is pending. Only one call may run at a time.
     /// </summary>
     /// <param name="onEmptied">Called for a table whose rows were removed, before it is served again.</param>
     /// <param name="stop">Cancels the work.</param>

@@ -16,11 +16,13 @@ internal sealed partial class AntiEntropy
 {
     /// <summary>
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
-    /// was acknowledged before they changed. A learner needs that before it gets a vote.
+    /// was acknowledged before they changed. A change of the voters waits until a majority of those that stay can say
+    /// so. A learner that gets a vote must say so too.
     /// </summary>
     public bool IsCaughtUp(ReplicaNodes members)
     {
-        // A voter is itself part of the majority. An incomplete replica, here or there, does not count toward it.
+        // A voter is itself part of the majority. As in a majority read, a newcomer counts toward it, and an incomplete
+        // replica does not, here or there.
         var isVoter = members.LocalIndex >= 0;
         var othersNeeded = isVoter ? members.Majority - 1 : members.Majority;
         return services.Tables.FullyReplicated.All(table =>
@@ -49,7 +51,10 @@ internal sealed partial class AntiEntropy
         bool HasSentAllRows(FinishedComparison finished) => finished.StartedAt >= since && !finished.Result.IsOneWay;
     }
 
-    /// <summary>Updates the completeness of this node's replica of a table from the finished comparisons.</summary>
+    /// <summary>
+    /// Updates the completeness of this node's replica of a table. <c>CompareAsync</c> calls this after a comparison,
+    /// and <c>ReplicaMaintenance</c> after a change of the tables or the members.
+    /// </summary>
     public async Task UpdateCompletenessAsync(long table)
     {
         var replica = services.Local.Open();

@@ -25,7 +25,7 @@ internal sealed partial class AntiEntropy
     /// <summary>Makes all comparisons with a node due again.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
-    /// <summary>Whether <see cref="CompareDueAsync"/> may find any work. This visits no table.</summary>
+    /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
     public bool MayBeDue(string node, bool includeVoterTables) =>
         TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
 
@@ -122,8 +122,8 @@ internal sealed partial class AntiEntropy
             }
         }
 
-        // First compare many partitions at once, while they are small enough to share a page. A table's partitions have
-        // about the same size, so once one does not fit, the remaining ones follow one by one.
+        // CompareSmallAsync compares as many leading partitions as share one page, and returns their number. A table's
+        // partitions have about the same size, so once one does not fit, the remaining ones follow one by one.
         while (due.Count > 1)
         {
             var count = await CompareSmallAsync(node, due, stop);
@@ -203,7 +203,10 @@ internal sealed partial class AntiEntropy
             ? idle.Length - services.Time.GetElapsedTime(idle.Since)
             : TimeSpan.Zero;
 
-    /// <summary>What can make a comparison with a node due early. Only the equality of two of these matters.</summary>
+    /// <summary>
+    /// What can make a comparison with a node due early. Only the equality of two of these matters.
+    /// <c>UnscheduledChanges</c> rises when other code than the schedule records or discards a comparison.
+    /// </summary>
     private readonly record struct NodeInputs(
         JobInputs Shared,
         bool IncludesVoterTables,

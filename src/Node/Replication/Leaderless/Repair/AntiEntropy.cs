@@ -96,7 +96,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var setVersion = services.ReplicasOf(partition).Version;
         var comparison = new ReplicaComparison(services, node, rateLimit)
         {
-            // The comparison of a placed partition stops if its owners change: one of the two may no longer own it.
+            // The comparison of a placed partition stops if its owners change: one of the two may no longer own it. Any
+            // other comparison runs to its end, and setVersion then marks the result as outdated.
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop);
@@ -114,7 +115,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
 
     /// <summary>
     /// Compares several partitions of a placed table with a node at once: as many from the start of the list as fit
-    /// into one page. It records those, and returns their number.
+    /// into one page. It records those, and returns their number. A placed partition has no completeness to update.
     /// </summary>
     private async Task<int> CompareSmallAsync(string node, List<long> partitions, CancellationToken stop)
     {
@@ -195,7 +196,10 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         return otherIndex >= 0 && owners.Disks[otherIndex] == services.Layouts.Settings.Of(node).Disk;
     }
 
-    /// <summary>Whether the other node or this one no longer stores a partition.</summary>
+    /// <summary>
+    /// Whether the other node or this one no longer stores a partition, so that its last comparison is obsolete. This
+    /// is not the opposite of <c>IsShared</c>: both are false while a partition moves, if both nodes still store it.
+    /// </summary>
     private bool IsNoLongerShared(string node, long partition)
     {
         // For a table that all voters store, this node need not be a replica: a learner compares it to get its vote.

@@ -106,7 +106,7 @@ internal sealed partial class ReplicaAdmin
         // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
         // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For
         // example, with a limit of 2, the replies [a, b] and [x, y] say nothing about a key c on the first node.
-        // All storage keys in the replies begin with the table's id, so they sort as their row keys do.
+        // A replica puts the table's id in place of each partition's, so the replies' keys sort as their row keys do.
         return
         [
             .. responses

@@ -56,7 +56,9 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return _total;
         }
 
-        // The ranges and the pages in flight together are what remains of the partition.
+        // The ranges and the pages in flight together are what remains of the partition. A page hands back the rest of
+        // its range in Remaining when it ends. On a long link, the part after the local page can't wait that long, so
+        // ComparePageAsync adds that part to the queue itself, and leaves it out of Remaining.
         var ranges = new Queue<StorageKeyRange>([StorageKeyRange.Of(partition)]);
         var pages = new Queue<Task<ComparedPage?>>();
         try
@@ -96,8 +98,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
     /// <summary>
     /// Compares as many small partitions of a placed table as fit into one page, so that an empty or small table takes
-    /// one request, however many partitions it has. The page also spans the partitions in between, which stay as they
-    /// are.
+    /// one request. <c>FetchesUnknownRows</c> and the property <c>SetVersion</c> apply only to <c>RunAsync</c>.
     /// </summary>
     /// <param name="partitions">
     /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
@@ -124,7 +125,10 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        // As in ComparePageAsync, the generation is taken before the page is read.
+        // As in ComparePageAsync, the generation is taken before the page is read. Two of its steps are missing here:
+        // - LowerCompleteness, because a placed partition always reports Complete.
+        // - MustStop after the response. Callers record the result under the owners' version from before the page, so a
+        // change of the owners voids it. Only the next call checks again whether this disk was abandoned.
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
@@ -155,8 +159,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
     /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
     /// <param name="ranges">
-    /// The caller's queue. On a long link, the range after this page is added to it before the first await, so that the
-    /// caller can start the next page at once.
+    /// The caller's queue, which has no lock, so this method adds to it only before the first await.
     /// </param>
     /// <param name="beganAt">The result of <see cref="PageWindow.BeginAsync"/>.</param>
     /// <param name="stop">Cancels the comparison.</param>
@@ -226,8 +229,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
     private async Task<bool> FinishPendingWritesAsync(long partition, CancellationToken stop)
     {
-        // The comparison must see the writes that were accepted under the former members. Storing the newest members
-        // (the gossip state) waits for them, because it goes through the same queue to the disk.
+        // A finished comparison must cover each write from before the last change of the cluster's members. Such a
+        // write may still be queued for this disk. Storing the gossip state, which has that change, queues behind it.
         await services.Gossip.PersistAsync();
 
         // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
@@ -246,7 +249,6 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         return haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition));
     }
 
-    /// <summary>Waits as long as the rate limit requires for some bytes, if there is a limit.</summary>
     private Task PaceAsync(long bytes, CancellationToken stop) =>
         rateLimit?.PaceAsync(bytes, stop) ?? Task.CompletedTask;
 
@@ -372,6 +374,6 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         }
     }
 
-    /// <summary>A page's cost for the rate limit, and the parts of its range that it has not covered.</summary>
+    /// <summary>A page's cost for the rate limit, and the uncovered ranges that the caller has yet to queue.</summary>
     private sealed record ComparedPage(long Bytes, List<StorageKeyRange> Remaining);
 }

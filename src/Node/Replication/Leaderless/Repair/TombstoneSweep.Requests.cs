@@ -73,8 +73,9 @@ internal sealed partial class TombstoneSweep
 
     /// <summary>
     /// Sends requests to all replicas that get a partition's tombstones; null if one fails, or the replicas have
-    /// changed meanwhile. Those are the owners of a placed partition, and otherwise all members. Without
-    /// <paramref name="keepsRecords"/>, a response only shows whether it had a record.
+    /// changed meanwhile. Those are the owners of a placed partition, and otherwise all members: a learner may have
+    /// rows from its time as a voter. If <paramref name="keepsRecords"/> is false, each record from another node is cut
+    /// to one byte, so an empty one still differs from the others.
     /// </summary>
     private async Task<List<ReplicaResponse[]>?> SendToReplicasAsync(
         SweptPartition swept,

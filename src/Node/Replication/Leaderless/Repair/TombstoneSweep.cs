@@ -30,7 +30,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// </summary>
     private static readonly long _maxFingerprints = MemoryPlan.OfProcess.SweepMarks;
 
-    /// <summary>The fingerprints of the tombstones that the last pass sent to every replica, sorted.</summary>
+    /// <summary>The sorted fingerprints of the tombstones from the last pass that reached every member.</summary>
     private List<ulong> _lastPassFingerprints = [];
 
     /// <summary>The generation that the last pass started at its end.</summary>
@@ -40,7 +40,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// <summary>How many tombstones the last pass left in this replica.</summary>
     public long RemainingTombstones => Volatile.Read(ref _remainingTombstones);
 
-    /// <summary>Makes one pass over all tables. Only one may run at a time.</summary>
+    /// <summary>Makes one pass over all tables. <c>ReplicaMaintenance</c> runs only one at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var members = services.Gossip.Membership;
@@ -222,8 +222,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             mayRemove = await HadNoHintedRowsAsync(swept, stop);
         }
 
-        // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record. Only which
-        // of the three matters, so the records are not kept. responses[r][i] is the response of replica r for dead[i].
+        // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record. To save
+        // memory, keepsRecords: false cuts such a record to one byte, so only the first two responses have an empty
+        // Record. responses[r][i] is the response of replica r for dead[i].
         var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false);
         if (responses is null)
@@ -278,8 +279,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             }
             else if (fingerprints.Count < _maxFingerprints)
             {
-                // This is the tombstone's first pass: remember it, and send it if any replica lacks it. Those beyond
-                // the limit wait for a later pass.
+                // The tombstone is new, or its removal must wait, so this counts as its first pass: remember it, and
+                // send it if any replica lacks it. Those beyond the limit wait for a later pass.
                 fingerprints.Add(swept.FingerprintOf(row));
                 if (responses.Exists(replica => replica[rowIndex].Kind != ReplicaResponseKind.Same))
                 {

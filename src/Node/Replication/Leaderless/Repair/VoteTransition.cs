@@ -73,8 +73,8 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     }
 
     /// <summary>
-    /// Restarts the preparation. Called for a write that is only on this disk: the comparisons so far may have missed
-    /// it, so the node must deliver its rows again.
+    /// Discards the preparation, so that the leader's next request starts it again. <c>LeaderlessRows</c> calls this
+    /// for a write that is only on this disk, because the comparisons so far may have missed that write.
     /// </summary>
     public void Reset()
     {

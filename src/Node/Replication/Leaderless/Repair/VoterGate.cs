@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// The second condition is needed because the majorities before and after one change overlap, but those across two
 /// changes need not. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be
-/// a majority without it.
+/// a majority without it. <c>ReplicaGate</c> calls <c>PrepareAsync</c> before a change of the voters, and
+/// <c>PrepareRemovalAsync</c> before the removal of a live learner. <c>LeavingGate</c> protects the placed tables.
 /// </remarks>
 internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {
@@ -55,7 +56,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         var isMajorityCaughtUp = await WaitForMajorityAsync(voterPolls);
         var isNodeReady = await nodeReady;
-        // Ends the remaining polls, which then return false.
+        // Cancelling makes the remaining polls return false, so the message below can name their voters.
         await limit.CancelAsync();
         if (!isMajorityCaughtUp)
         {
@@ -67,8 +68,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         if (!isAlive && members.Nodes.Contains(node))
         {
-            // An unreachable voter does not learn that it has lost its vote, and may still acknowledge writes. Warn the
-            // operator.
+            // An unreachable voter does not learn that it has lost its vote, and may still acknowledge writes.
             LossWarnings.SilentVoter(services.Logger, node);
         }
 

@@ -28,7 +28,8 @@ internal enum AttemptTrace : byte
 /// read when it continues.
 /// <para>
 /// All attempts of a write have the same <c>WriteId</c>. An attempt's <c>AgeMs</c> is how long after the first attempt
-/// the client sent it, so a later attempt has a greater age.
+/// the client sent it, so a later attempt has a greater age. The read phase calls <c>TryRecordRead</c>, and a retry
+/// calls <c>Announce</c> before that. A restart keeps only the retries, so the horizon begins with the process.
 /// </para>
 /// </remarks>
 internal sealed class AttemptLog(TimeProvider time)
@@ -90,7 +91,7 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Whether a later attempt of the same write was announced.</summary>
+    /// <summary>Whether a later attempt of the same write was announced. The coordinator checks this too.</summary>
     public bool IsSuperseded(WriteAttempt attempt)
     {
         lock (_gate)

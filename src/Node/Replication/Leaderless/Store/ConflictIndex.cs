@@ -10,11 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// for each request instead. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A partition is in one of three states. Until <see cref="Fill"/> has scanned it, the index has only the conflicts of
-/// recent writes. Once it is scanned, the index has all of them, and <see cref="Update"/> keeps it so. If one does not
-/// fit, the partition has overflowed. When the index is half empty again, all overflowed partitions become unscanned.
+/// Until <see cref="Fill"/> has scanned a partition, the index has only its conflicts from recent writes. Afterwards
+/// the index has all of them, because the writer thread calls <see cref="Update"/> for each changed row. The exception
+/// is an overflowed partition, scanned or not: one of its rows did not fit. When the index is half empty again, all
+/// overflowed partitions become unscanned, and <c>ReplicaMaintenance</c> has them scanned again.
 /// </remarks>
-/// <param name="maxBytes">The memory limit.</param>
 internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 {
     /// <summary>The approximate memory of an entry, apart from its key.</summary>
@@ -32,7 +32,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>The tables whose partitions are all in <see cref="_scanned"/>.</summary>
     private readonly HashSet<long> _scannedTables = [];
 
-    /// <summary>For each table, how often a row has acquired several versions. It only rises, for a metric.</summary>
+    /// <summary>For a metric: each table's new conflicts. A row that did not fit counts again at each write.</summary>
     private readonly Dictionary<long, long> _conflictsByTable = [];
 
     /// <summary>The partitions with rows that did not fit into the index.</summary>

@@ -67,8 +67,8 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// Adopts a folder of a former history, and drops its tables that the cluster does not share. It can't while no
-    /// member has told this node where the histories forked.
+    /// Adopts a folder of a former history, and drops its tables that the cluster does not share. That needs the fork,
+    /// which another member may have to report first. <c>ReplicaMaintenance</c> calls this before each of its passes.
     /// </summary>
     /// <returns>Whether the folder now belongs to this history.</returns>
     public async Task<bool> AdoptAsync()
@@ -146,7 +146,8 @@ internal sealed partial class FolderGuard
     /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
     /// <param name="hasRunHere">
     /// Whether this node has served the folder's tables, so that it was not copied here from elsewhere. This is the
-    /// substitute for a history id that is not reliable.
+    /// substitute for a history id that is not reliable. For the open folder, <c>WasServedByOlderRelease</c> also
+    /// requires that no newer release has served the current history on this node.
     /// </param>
     /// <returns>Null while the fork is unknown.</returns>
     private long? FindFork(FolderMetadata metadata, bool hasRunHere)

@@ -23,7 +23,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>Whether <see cref="PersistAsync"/> has something new to store.</summary>
     private volatile bool _isChanged;
 
-    /// <summary>Records a write that reached too few replicas.</summary>
+    /// <summary>Called by <c>WriteRound</c> once a write that needs no majority can no longer reach one.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="stampedAt">The write's stamp. A retry has that of its first attempt.</param>
     /// <param name="sentAt">When this node sent the write to the replicas.</param>
@@ -35,8 +35,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || write.Earliest < before.Earliest;
         var after = _periods.Value.AddOrUpdate(table, write, (_, period) => period.Including(write));
 
-        // Only the start of the period is stored. It also changes if another thread has stopped tracking the table
-        // between the two lines above, so that this write has begun a new period.
+        // Only the start of the period is stored. The second condition covers a race: another thread may have stopped
+        // tracking the table between the two lines above, so that this write has begun a new period.
         if (movesEarliest || after.Earliest != before.Earliest)
         {
             _isChanged = true;

@@ -35,6 +35,7 @@ internal sealed class LocalReplica : IAsyncDisposable
 
     public ReplicaIdentity Identity { get; }
 
+    /// <summary>The id of this disk, which is also the usual origin in the stamps of its writes.</summary>
     public ulong Origin => Identity.Origin;
 
     public StoredTables Tables => _records.Tables;
@@ -64,7 +65,8 @@ internal sealed class LocalReplica : IAsyncDisposable
     /// <param name="failed">Called when the store has failed, so that the process must end.</param>
     /// <param name="name">The name of its folder; another than the default for one that was set aside.</param>
     /// <param name="environment">A simulation's log, store and scheduler; null for the real ones.</param>
-    /// <param name="node">The node that will write to it; null if it is only read.</param>
+    /// <param name="node">The node that will write to it, and so claims it; null if it is only read. A folder that
+    /// another node has claimed is a copy, and continues as a new disk.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalReplica Open(
         string dataFolder,
@@ -116,7 +118,7 @@ internal sealed class LocalReplica : IAsyncDisposable
         bool descending = false
     ) => Files.ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
 
-    /// <summary>Reads the records of several partitions in the order of their keys.</summary>
+    /// <summary>Reads several partitions in key order. <c>Gaps</c> caches the ranges known to be empty.</summary>
     public IReadOnlyList<StoredReplicaRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges,
         int maxRows,
@@ -145,8 +147,7 @@ internal sealed class LocalReplica : IAsyncDisposable
         return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
     }
 
-    /// <summary>Queues a change of a row.</summary>
-    /// <param name="write">The change.</param>
+    /// <summary>Queues a coordinator's change of a row. Unlike the methods below, it allocates no task.</summary>
     /// <param name="onCompleted">Called on the writer's thread with whether the change is on disk.</param>
     /// <param name="bytes">How much memory the change holds while it waits, for <see cref="IsBacklogged"/>.</param>
     public void Write(ReplicaWrite write, Action<bool> onCompleted, int bytes = 0) =>

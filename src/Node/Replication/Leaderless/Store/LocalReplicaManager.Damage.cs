@@ -22,8 +22,10 @@ internal sealed partial class LocalReplicaManager
     /// </summary>
     private const string RolledBackName = "set-back";
 
-    /// <summary>Ends the node, so that its next start sets the folder aside and the others refill a new one.</summary>
-    /// <param name="why">What is wrong with the folder.</param>
+    /// <summary>
+    /// Ends the node, so that its next start sets the folder aside and the others refill a new one. A folder of a
+    /// former history takes this way too if the rows that it must drop can't be saved.
+    /// </summary>
     public void FailAsRolledBack(string why)
     {
         var folder = Path.Combine(options.Data, LocalReplica.FolderName);
@@ -41,7 +43,10 @@ internal sealed partial class LocalReplicaManager
         throw new InvalidDataException($"{folder} {why}");
     }
 
-    /// <summary>Renames a folder, so that the node never opens it again.</summary>
+    /// <summary>
+    /// Renames a folder, so that the node never opens it again. The name says "damaged" whatever the reason, even for a
+    /// folder that <c>FolderMerge</c> has merged back.
+    /// </summary>
     /// <returns>Its new path.</returns>
     public string SetAside(string folder)
     {

@@ -29,7 +29,8 @@ internal sealed partial class LocalReplicaManager
         && replica.Tables.States.Keys.All(table => _servedTables.Has(table) || !LostRows.HasRecords(replica, table));
 
     /// <summary>
-    /// Records that the folder has stored the id of this history, and that this node has served its tables in it.
+    /// Called by <c>Gossip</c> once the folder has stored this history's id. A release before 0.4.0 lists no history,
+    /// so the missing id is how the next opening detects <c>WasServedByOlderRelease</c>.
     /// </summary>
     public void RecordHistory(ulong history)
     {
@@ -84,7 +85,10 @@ internal sealed partial class LocalReplicaManager
         RecordLostTables();
     }
 
-    /// <summary>Drops a table that the cluster is known never to have had, and saves its rows.</summary>
+    /// <summary>
+    /// Drops a table that <c>LostTables</c> has found ahead of an up-to-date log, and saves its rows. The cluster has
+    /// no table with that id, so the id always leaves the list, unlike in <c>DropAfterAsync</c>.
+    /// </summary>
     public async Task DropLostAsync(long table)
     {
         var replica = Open();

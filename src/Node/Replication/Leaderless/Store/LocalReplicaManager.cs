@@ -18,7 +18,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 /// <param name="nodes">The members that store replicas.</param>
 /// <param name="definitions">The table definitions.</param>
-/// <param name="logger">Where damage is reported.</param>
 internal sealed partial class LocalReplicaManager(
     LeaderlessOptions options,
     IReplicaNodes nodes,
@@ -52,7 +51,7 @@ internal sealed partial class LocalReplicaManager(
     /// <summary>Saves rows that must leave the replica to files, from which an operator can import them.</summary>
     public LostRows Lost { get; } = new(options, time, logger);
 
-    /// <summary>The tables that the folder had when it was opened.</summary>
+    /// <summary>The tables that the folder had at its opening. <c>LostTables</c> checks them against the log.</summary>
     public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
 
     /// <summary>The replica; null until it is open.</summary>

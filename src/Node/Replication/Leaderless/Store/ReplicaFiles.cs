@@ -114,7 +114,7 @@ internal sealed class ReplicaFiles : IAsyncDisposable
         }
     }
 
-    /// <summary>Writes metadata, which the log calls a note. Only the writer thread may call it.</summary>
+    /// <summary>Writes metadata (a note in the log). Once the writer thread runs, no other may call this.</summary>
     public void StoreMetadata(byte[] name, byte[] value)
     {
         var entry = new ReplicaEntry();

@@ -44,7 +44,8 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// </summary>
     /// <param name="metadata">The folder's metadata, with the id of the history in which it last ran.</param>
     /// <param name="hasRunHere">
-    /// Whether the folder was used on this node, and not copied here. It matters only if release 0.3.0 wrote it.
+    /// Whether the folder was used on this node, and not copied here. It matters only if release 0.3.0 wrote the
+    /// metadata, for which <c>IsHistoryReliable</c> is false.
     /// </param>
     public long LastSharedRevision(FolderMetadata metadata, bool hasRunHere)
     {
@@ -55,7 +56,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
 
         var named = IndexOfAncestorNamedBy(metadata);
 
-        // The id is not reliable if release 0.3.0 wrote it.
         if (!metadata.IsHistoryReliable)
         {
             return InferForkOfOlderRelease(metadata, named, hasRunHere);
@@ -119,14 +119,15 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <param name="parent">The parent history.</param>
     /// <param name="index">The log index of the new history's first configuration.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
-    /// <param name="earlier">The lineage that the data folder had before; null for none.</param>
+    /// <param name="earlier">The data folder's lineage, which may be older than the parent's; null for none.</param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {
         // The fork is known only once the recovery has applied the rest of the log. Until then SharesAll is a
         // placeholder, which ForkedAt lowers to the real revision.
         List<Ancestor> ancestors = [new Ancestor(parent, Revision: SharesAll, Index: index)];
 
-        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors.
+        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors. With
+        // the index 0, InferForkOfOlderRelease never counts that entry as a recovery that a folder has missed.
         var wasParentRecovered = parentEpoch > 1;
         var isLineageOfParentKnown = earlier?.History == parent;
         if (wasParentRecovered && !isLineageOfParentKnown)

@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
 /// </summary>
 /// <remarks>
-/// It runs twice a second, so a pass without work must not walk the tables. A step that does remembers the
-/// <see cref="JobInputs"/> with which it last ran, a summary of the definitions, layouts and members. It is
-/// skipped while that stays the same.
+/// The loop runs twice a second, so a pass without work must not walk the tables. A step that walks them remembers the
+/// <see cref="JobInputs"/> with which it last ran, a summary of the definitions, layouts and members. The step is
+/// skipped while that summary stays the same.
 /// </remarks>
 /// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
 /// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
@@ -62,7 +62,6 @@ internal sealed class ReplicaMaintenance(
     private (JobInputs, long OverflowResets) IndexInputs =>
         (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
 
-    /// <summary>Starts the loop.</summary>
     public void Start() =>
         _running = BackgroundTasks.RunAsync(
             "leaderless upkeep",
@@ -92,9 +91,9 @@ internal sealed class ReplicaMaintenance(
         {
             if (!await services.Guard.AdoptAsync())
             {
-                // The folder is from before a recovery, and no job may use it until this node knows which of its tables
-                // still belong to the cluster. Every frame from another member says so. The greeting fetches one, so
-                // that AdoptAsync can succeed in a later pass.
+                // The folder is from before a recovery, and no job may use it until this node knows the fork. The
+                // lineage in another member's frame has the fork, and this job fetches a frame for a later pass. It
+                // releases no waiting request: the "first greeting" of NotifyWitnesses does that after the adoption.
                 StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
                 continue;
             }

@@ -82,7 +82,10 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     public static ReplicaRequest ToSplitRequest(StorageKeyRange range) =>
         new(ReplicaRequestKind.Split, StorageKey: range.From, Argument: 0, Record: range.To);
 
-    /// <summary>Serves that request. The response has the format of a comparison's, with empty records.</summary>
+    /// <summary>
+    /// Serves that request in the format of a comparison's response: each key is the end of a page. It lists only as
+    /// many pages as a comparison can have in flight, so a remainder needs another request.
+    /// </summary>
     public static ReplicaResponse RespondToSplit(LocalReplica replica, in ReplicaRequest request)
     {
         var pages = ReadAll(replica, new(request.StorageKey, request.Record.ToArray())).Take(PageWindow.MaxPages);

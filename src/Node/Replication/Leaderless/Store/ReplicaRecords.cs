@@ -17,7 +17,8 @@ internal readonly record struct Garbage(long Replaced, long Shrunk, long Removed
 
 /// <summary>
 /// Turns batches of changes into a replica's log entries, and keeps what follows from them: the stored tables, the
-/// index of conflicts, and the counts of writes and of garbage. Only the writer's thread calls its methods.
+/// index of conflicts, and the counts of writes and of garbage. Once the writer's thread runs, no other calls its
+/// methods. A batch has either changes of rows, or an exclusive action that writes its own entry.
 /// </summary>
 internal sealed class ReplicaRecords(ReplicaFiles files)
 {
@@ -99,7 +100,7 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
         _tables = tables;
     }
 
-    /// <summary>Stores an entry, and marks all tables as incomplete in the same one.</summary>
+    /// <summary>Stores the entry that starts a new disk, and atomically marks all tables as incomplete.</summary>
     public void StoreWithTablesIncomplete(ReplicaEntry entry)
     {
         var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));

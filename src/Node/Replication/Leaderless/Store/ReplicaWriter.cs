@@ -15,7 +15,10 @@ internal sealed class ReplicaWriter(
     Action<StorageException> failed
 )
 {
-    /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
+    /// <summary>
+    /// Above this many queued bytes, coordinators wait before they add more. Only their writes count, because other
+    /// replicas can form the quorum while the write is still queued here.
+    /// </summary>
     private const long MaxWaitingBytes = 16 << 20;
 
     /// <summary>Completes when the writer thread has ended.</summary>
@@ -123,7 +126,10 @@ internal sealed class ReplicaWriter(
         }
     }
 
-    /// <summary>One iteration of <see cref="Run"/>, for an environment that gives the writer no thread.</summary>
+    /// <summary>
+    /// One iteration of <see cref="Run"/> in a simulation, without the truncation of the log and the handling of
+    /// failures. It never blocks in <c>WaitForBatches</c>, because only a queued batch or a stop schedules it.
+    /// </summary>
     private void RunOnce()
     {
         var batches = new List<ReplicaWrites>();

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Keeps this node's replica within the disk budget, and reclaims the space of dropped tables and removed rows by
-/// having RocksDB rewrite its files.
+/// having RocksDB rewrite its files. <c>ReplicaMaintenance</c> runs one <c>Reclaim</c> at a time, when <c>IsDue</c>.
 /// </summary>
 internal sealed class SpaceReclaimer
 {

@@ -37,7 +37,8 @@ internal sealed class Witnesses(
 
     /// <summary>
     /// Whether the folder existed before this process (<c>WasStored</c>), and some witness has not responded since the
-    /// start. That witness may be the only one that knows of a write that the folder has lost.
+    /// start. That witness may be the only one that knows of a write that the folder has lost. Requests don't wait for
+    /// that witness, but coordinators stamp concurrent versions with a temporary origin meanwhile.
     /// </summary>
     public bool MayBeRolledBack
     {
