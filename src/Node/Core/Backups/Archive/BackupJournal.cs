@@ -38,7 +38,7 @@ internal sealed class BackupJournal(string dataFolder)
     /// </summary>
     public const int RecentFiles = 1000;
 
-    private const string LengthWord = "Length";
+    private const string LengthWord = JournalLines.LengthWord;
 
     /// <summary>The first line of a journal that was begun before the node had judged the files in its store.</summary>
     private const string NewWord = "New";
@@ -246,28 +246,30 @@ internal sealed class BackupJournal(string dataFolder)
             return;
         }
 
-        foreach (var line in File.Exists(_path) ? File.ReadLines(_path) : [])
-        {
-            switch (line.Split(' '))
-            {
-                case [NewWord]:
-                    _isNew = true;
-                    break;
-                case [var word, var name]
-                    when Enum.TryParse<FileOrigin>(word, out var origin)
-                        && ArchivedFile.Parse(name, history: "", bytes: 0) is { } file:
-                    Remember(new Entry(file, origin, _entries.GetValueOrDefault(name)?.Length));
-                    break;
-                case [LengthWord, var number, var name]
-                    when long.TryParse(number, CultureInfo.InvariantCulture, out var length)
-                        && _entries.TryGetValue(name, out var entry):
-                    _entries[name] = entry with { Length = length };
-                    break;
-            }
-        }
-
+        var leftOut = File.Exists(_path) ? JournalLines.Read(_path, RecentFiles, Parse) : 0;
+        _dropped += leftOut;
         FindSegmentsLeftAlone();
         _isLoaded = true;
+    }
+
+    private void Parse(string line)
+    {
+        switch (line.Split(' '))
+        {
+            case [NewWord]:
+                _isNew = true;
+                break;
+            case [var word, var name]
+                when Enum.TryParse<FileOrigin>(word, out var origin)
+                    && ArchivedFile.Parse(name, history: "", bytes: 0) is { } file:
+                Remember(new Entry(file, origin, _entries.GetValueOrDefault(name)?.Length));
+                break;
+            case [LengthWord, var number, var name]
+                when long.TryParse(number, CultureInfo.InvariantCulture, out var length)
+                    && _entries.TryGetValue(name, out var entry):
+                _entries[name] = entry with { Length = length };
+                break;
+        }
     }
 
     private void Remember(Entry entry)

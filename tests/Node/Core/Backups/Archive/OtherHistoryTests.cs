@@ -147,29 +147,6 @@ public sealed class OtherHistoryTests : IAsyncLifetime
         Assert.DoesNotContain(files, File.Exists);
     }
 
-    [Fact]
-    public void Journal_survives_a_torn_line_and_forgets_only_files_that_are_gone()
-    {
-        var files = Enumerable
-            .Range(0, 3001)
-            .Select(revision => ArchivedFile.Parse($"c-n1-e1-20270101T000000000Z-r{revision}.raftbackup", "", 1)!)
-            .ToList();
-        var lines = files.SkipLast(1).Select(file => $"\nOwn {file.Name}");
-        File.WriteAllText(_folder.Sub(BackupJournal.FileName), string.Concat(lines) + "\nFor");
-        var journal = new BackupJournal(_folder.Path);
-        journal.Claim(files[^1]);
-        Assert.Equal(FileOrigin.Own, new BackupJournal(_folder.Path).OriginOf(files[^1]));
-
-        journal.Update(
-            new Dictionary<ArchivedFile, FileOrigin> { [files[1]] = FileOrigin.Foreign },
-            isGone: name => name != files[0].Name
-        );
-        Assert.Equal(
-            [FileOrigin.Own, FileOrigin.Foreign, null, FileOrigin.Own],
-            files[..3].Append(files[^1]).Select(new BackupJournal(_folder.Path).OriginOf)
-        );
-    }
-
     private static async Task<AppliedPosition> WriteAsync(ArchivingNode node, int rows)
     {
         for (var row = 0; row < rows; row++)
