@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
@@ -10,13 +9,12 @@ using Spectre.Console;
 namespace RaftCluster.Chaos.Ageing;
 
 /// <summary>
-/// Ages one cluster by moving its nodes' wall clocks. The first node runs throughout, and is measured. The others are
+/// Ages one cluster by moving its nodes' wall clocks. The first node runs throughout, and the others are
 /// restarted in turn. Keys are rotated, and all nodes archive into one folder, which must restore at the end.
 /// </summary>
 internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, CancellationToken stop)
 {
     private const int MinDays = 18;
-    private const double MiB = 1 << 20;
 
     private static readonly TimeSpan _day = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);
@@ -34,13 +32,7 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
         ),
     ];
 
-    private readonly Growth _memory = new("memory in MiB", noise: 8);
-    private readonly Growth _handles = new("open files", noise: 5);
-    private readonly Growth _threads = new("threads", noise: 5);
-    private readonly Growth _files = new("files in the data folder", noise: 5);
-    private readonly Growth _bytes = new("MiB in the data folder, without the log", noise: 4);
-    private readonly Growth _archived = new("files in the archive", noise: 20);
-    private readonly Growth _start = new("seconds of a start", noise: 1);
+    private readonly AgeFigures _figures = new();
 
     private string Archive => PathOf("archive");
 
@@ -82,11 +74,13 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
             }
 
             await evening;
-            Measure(group, day);
+            var folders = group.Nodes.Select(group.DataOf).ToList();
+            var line = _figures.AddDay(group.Nodes[0].ProcessId, folders[0], folders.Skip(1), Archive);
+            console.WriteLine($"  day {day}: {line}");
         }
 
-        Growth[] all = [_memory, _handles, _threads, _files, _bytes, _archived, _start];
-        console.WriteLine($"{days} days; the medians of each third:");
+        var all = _figures.All;
+        console.WriteLine($"{days} days; the medians of each quarter:");
         Array.ForEach(all, growth => console.WriteLine($"  {growth}"));
         return
         [
@@ -162,7 +156,7 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
             throw new HarnessException($"{node.Id} is not ready after a restart: {node.End}");
         }
 
-        _start.Add(Stopwatch.GetElapsedTime(startedAt).TotalSeconds);
+        _figures.AddStart(node.ProcessId, Stopwatch.GetElapsedTime(startedAt));
 
         async Task<bool> IsReadyAsync()
         {
@@ -174,52 +168,6 @@ internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, Cancel
             {
                 return false;
             }
-        }
-    }
-
-    private void Measure(NodeGroup group, int day)
-    {
-        var process = $"/proc/{group.Nodes[0].ProcessId}";
-        var status = File.ReadAllLines($"{process}/status").Select(line => line.Split(':')).ToLookup(pair => pair[0]);
-        var data = group.DataOf(group.Nodes[0]);
-        var files = FilesIn(data);
-
-        // The log takes its space in steps of 64 MiB, so the number of files shows its growth better.
-        var log = Path.Combine(data, "log");
-        var mebibytes = files.Where(file => file.DirectoryName != log).Sum(file => file.Length) / MiB;
-        var archived = FilesIn(Archive).Count;
-        _memory.Add(NumberOf("RssAnon") / 1024);
-        _threads.Add(NumberOf("Threads"));
-        _handles.Add(Directory.GetFileSystemEntries($"{process}/fd").Length);
-        _files.Add(files.Count);
-        _bytes.Add(mebibytes);
-        _archived.Add(archived);
-        console.WriteLine(
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"  day {day}: {NumberOf("RssAnon") / 1024:0} MiB of memory, {files.Count} files of {mebibytes:0} MiB, "
-                    + $"{archived} archived"
-            )
-        );
-
-        double NumberOf(string name) =>
-            double.Parse(status[name].Single()[1].Trim().Split(' ')[0], CultureInfo.InvariantCulture);
-    }
-
-    /// <summary>Nodes remove files meanwhile. Exists reads the length too, so that can't fail later.</summary>
-    private static List<FileInfo> FilesIn(string folder)
-    {
-        try
-        {
-            return
-            [
-                .. new DirectoryInfo(folder).GetFiles().Where(file => file.Exists),
-                .. Directory.GetDirectories(folder).SelectMany(FilesIn),
-            ];
-        }
-        catch (DirectoryNotFoundException)
-        {
-            return [];
         }
     }
 
