@@ -16,12 +16,12 @@ internal sealed class AgeFigures
 
     public Growth Files { get; } = new("files in the data folder", noise: 1);
 
-    public Growth Bytes { get; } = new("MiB in the data folder, without the log", noise: 1);
+    public Growth Bytes { get; } = new("MiB in the data folder, without logs", noise: 1);
 
     /// <summary>What a start leaves behind shows only on the nodes that are restarted.</summary>
     public Growth RestartedFiles { get; } = new("files of the restarted nodes", noise: 2);
 
-    public Growth RestartedBytes { get; } = new("MiB of the restarted nodes, without the log", noise: 2);
+    public Growth RestartedBytes { get; } = new("MiB of the restarted nodes, without logs", noise: 2);
 
     public Growth Archived { get; } = new("files in the archive", noise: 5);
 
@@ -71,12 +71,11 @@ internal sealed class AgeFigures
             double.Parse(status[name].Single()[1].Trim().Split(' ')[0], CultureInfo.InvariantCulture);
     }
 
-    /// <summary>The log takes its space in steps of 64 MiB, so the number of files shows its growth better.</summary>
+    /// <summary>Logs take their space in large steps, so the number of files shows their growth better.</summary>
     private static (int Files, double Mebibytes) SizeOf(string data)
     {
         var files = FilesIn(data);
-        var log = Path.Combine(data, "log");
-        return (files.Count, files.Where(file => file.DirectoryName != log).Sum(file => file.Length) / MiB);
+        return (files.Count, files.Where(file => file.Directory?.Name != "log").Sum(file => file.Length) / MiB);
     }
 
     /// <summary>Nodes remove files meanwhile. Exists reads the length too, so that can't fail later.</summary>

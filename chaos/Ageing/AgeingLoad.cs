@@ -13,6 +13,10 @@ namespace RaftCluster.Chaos.Ageing;
 internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
 {
     private const int RowsPerDay = 100;
+    private const int RowBytes = 6 << 10;
+
+    /// <summary>Tables without a leader have their own buffers, which must also fill within a month.</summary>
+    private const int CartBytes = 48 << 10;
     private const string Subscription = "/v1/subscriptions/worker";
 
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);
@@ -32,12 +36,10 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
 
     public async Task RunDayAsync(int day)
     {
-        var noise = new byte[6 << 10];
         _ = await InsistAsync("PUT", $"/v1/tables/day{day}", "{}");
         for (var row = 0; row < RowsPerDay; row++)
         {
-            random.NextBytes(noise);
-            var value = $$"""{"v":"{{Convert.ToBase64String(noise)}}"}""";
+            var value = RandomValue(RowBytes);
             _ = await InsistAsync(
                 "PUT",
                 $"/v1/tables/{(row % 2 == 0 ? "orders" : $"day{day}")}/rows/{day}-{row}",
@@ -45,7 +47,7 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
             );
             if (row % 5 == 0)
             {
-                _ = await InsistAsync("PUT", $"/v1/tables/carts/rows/{day}-{row}", value);
+                _ = await InsistAsync("PUT", $"/v1/tables/carts/rows/{day}-{row}", RandomValue(CartBytes));
                 _ = await InsistAsync("DELETE", $"/v1/tables/carts/rows/{day - 1}-{row}");
                 _ = await InsistAsync("PUT", $"/v1/kv/session/{day}-{row}?ttl=2s", value);
                 _ = await InsistAsync("PUT", $"/v1/locks/job-{day}-{row}?owner=gone&ttl=2s");
@@ -107,4 +109,11 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _connection.Dispose();
+
+    private string RandomValue(int bytes)
+    {
+        var noise = new byte[bytes];
+        random.NextBytes(noise);
+        return $$"""{"v":"{{Convert.ToBase64String(noise)}}"}""";
+    }
 }
