@@ -15,7 +15,7 @@ internal sealed class AgeingLoad(NodeProcess node, Random random) : IDisposable
     private const int RowsPerDay = 100;
     private const int RowBytes = 6 << 10;
 
-    /// <summary>Tables without a leader have their own buffers, which must also fill within a month.</summary>
+    /// <summary>Tables without a leader have their own buffers, which must also fill early in a run.</summary>
     private const int CartBytes = 48 << 10;
     private const string Subscription = "/v1/subscriptions/worker";
 

@@ -14,8 +14,8 @@ namespace RaftCluster.Chaos.Ageing;
 /// </summary>
 internal sealed class AgeingRun(IAnsiConsole console, RunOptions options, CancellationToken stop)
 {
-    /// <summary>Caches take five weeks to fill, and that must be over by the middle of the run.</summary>
-    private const int MinDays = 72;
+    /// <summary>Caches take two months to fill, and that must be over by the middle of the run.</summary>
+    private const int MinDays = 180;
 
     private static readonly TimeSpan _day = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);
