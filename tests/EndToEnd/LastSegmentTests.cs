@@ -26,7 +26,9 @@ public sealed class LastSegmentTests : ClusterTests, IDisposable
     {
         var node = Cluster.Nodes[0];
         await Cluster.LeaderAsync();
-        using var client = new RaftClusterClient(node.Settings.Http);
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions { Endpoints = [node.Settings.Http], Patience = TestCluster.StartBound }
+        );
         await Eventually.HoldsAsync(
             "the archive has begun",
             async () => (await client.GetStatusAsync(Cancellation)).Backup?.ArchivedRevision is not null
