@@ -183,11 +183,13 @@ public sealed class TransactionWork(IRowReader rows)
         };
 
     /// <summary>
-    /// Counts a put. It reads nothing, but later operations on its row will find a value of its length.
+    /// Counts a put. It reads nothing, but later operations on its row will find a value of its length. A longer value
+    /// that was read before still counts, because the put's branch may not run.
     /// </summary>
     private IEnumerable<bool> CountPut(Operation.Put put)
     {
-        GetOrAddRow(put.Table, put.Key).Length = put.Value.Length;
+        var row = GetOrAddRow(put.Table, put.Key);
+        row.Length = Math.Max(row.IsRead ? row.Length ?? 0 : 0, put.Value.Length);
         return [];
     }
 
