@@ -312,7 +312,8 @@ public sealed class OldArchiveTests : IAsyncLifetime
         var segment = Keys(BackupFormat.SegmentSuffix)[0];
         _bucket.Objects[segment][^40] ^= 1;
         string[] verify = ["verify", MemoryBucket.Url, "--quick", .. _bucket.Options];
-        Assert.Equal(ExitCode.Ok, (await RunAsync(verify)).Code);
+        var newest = await RunAsync(verify);
+        Assert.True(newest.Code == ExitCode.Ok, newest.Error);
         (await RunAsync([.. verify, "--all"])).Fails(ExitCode.Corrupt, segment);
     }
 
