@@ -146,8 +146,8 @@ def state_version():
 
 
 def send(request):
-    """Returns the status, once it is no passing failure."""
-    return wait(request[1], lambda: (status := ask(HTTP_PORTS[0], *request, JSON)[0]) not in (503, 504) and status)
+    """Returns the status, once it is no passing failure. The routes of etcd report an overload with 429."""
+    return wait(request[1], lambda: (status := ask(HTTP_PORTS[0], *request, JSON)[0]) not in (429, 503, 504) and status)
 
 
 def features_of_the_cluster():
