@@ -41,7 +41,8 @@ internal static partial class Redaction
     /// that starts with "Bearer" is left to <see cref="Bearer"/>, because the secret is the word after that.
     /// </summary>
     [GeneratedRegex(
-        @"((?:token|password|passphrase|secret|credentials?|authorization|(?:api|access|private|tls)[-_]?key)[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
+        @"((?:token|password|passphrase|secret|credentials?|authorization|(?:api|access|private|tls)[-_]?key)"
+            + @"[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Assigned();

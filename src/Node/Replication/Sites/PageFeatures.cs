@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// What a site can do, by the newest page format that it accepts. Code that has an older way asks here, and does not
-/// compare the numbers of <see cref="PageFormats"/>. Most of the names are terms of the glossary.
+/// The features that a site supports, derived from the newest page format that it accepts. Callers check a feature here
+/// instead of comparing the numbers of <see cref="PageFormats"/>. The glossary defines most of the names.
 /// </summary>
 /// <remarks>
 /// <c>CopiesApart</c> is <see cref="SiteRow.IsCopiedApart"/>, and <c>Sessions</c> lets tokens hold at other sites.
