@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Delays the response to the drop of a table without a leader until the other replicas reject the table. They apply
-/// the drop later than the leader, and until then would acknowledge writes that can never be read.
+/// the drop later than the leader, and until then would acknowledge writes that can never be read. <c>TableDrop</c>
+/// calls this once the drop is committed.
 /// </summary>
 internal sealed class DropBarrier(LeaderlessServices services)
 {
@@ -29,7 +30,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
     {
         var ownerSets = OwnerSetsOf(layout);
         using var polling = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var rejections = services.Gossip.Members.ToDictionary(
+        var rejections = services.Gossip.MemberNames.ToDictionary(
             node => node,
             node => WaitForRejectionAsync(node, table, polling.Token)
         );
@@ -40,7 +41,8 @@ internal sealed class DropBarrier(LeaderlessServices services)
             .WaitAsync(timeoutForAll, services.Time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // Then wait as long as it takes for a majority of each set, which every majority write must overlap.
+        // Then wait as long as it takes until a majority of each set of owners rejects the table. Any two majorities
+        // overlap, so from then on no write can reach a majority.
         await foreach (var _ in Task.WhenEach(rejections.Values))
         {
             if (ownerSets.TrueForAll(MajorityRejects))
@@ -60,8 +62,8 @@ internal sealed class DropBarrier(LeaderlessServices services)
     }
 
     /// <summary>
-    /// The current owners of each partition, or the voters for a table without a layout. The next owners of a move are
-    /// left out, because a write needs its quorum among the current ones too.
+    /// The nodes that store each partition (its owners), or the voters for a table without a layout. The future owners
+    /// of a moving partition are left out, because a write needs its quorum among the current ones too.
     /// </summary>
     private List<string[]> OwnerSetsOf(TableLayout? layout)
     {

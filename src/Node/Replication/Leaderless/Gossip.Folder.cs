@@ -3,17 +3,20 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Keeps the gossip state (the members, and the generation that tombstone sweeps raise) in the replica's folder. The
-/// state is stored with the id of the cluster's history, which each recovery or restore changes. At its first use, the
-/// folder is one of three kinds (<see cref="LoadStored"/>):
+/// The class holds the gossip state that replicas exchange: the members, and the generation, a counter that each sweep
+/// of tombstones raises. This part stores that state in the replica's folder, and loads it after a start.
+/// <para>
+/// The state is stored with the id of the cluster's history. Each recovery or restore of the cluster starts a new
+/// history, and <c>nodes.HistoryId</c> is the current id. So <see cref="LoadStored"/> finds one of three cases:
+/// </para>
 /// <list type="bullet">
-/// <item>New: the state starts with the members from the Raft log.</item>
-/// <item>From an earlier process: its state is used. But the folder may be an old copy, as from a disk snapshot, which
-/// only another replica's frame can reveal (<see cref="IsUnconfirmed"/>, <see cref="HasMissedDeletes"/>).</item>
-/// <item>From before a recovery or restore: it is not used until <see cref="Adopt"/>.</item>
+/// <item>The folder is new. The state starts with the members from the Raft log.</item>
+/// <item>The folder is of the current history, and its state is used. But it may be an old copy, as from a disk
+/// snapshot. Only another replica's frame (message) can reveal that: see <see cref="HasMissedDeletes"/>.</item>
+/// <item>The folder is of a former history. Its state is held back until <see cref="Adopt"/>.</item>
 /// </list>
-/// <c>nodes.HistoryId</c> is the current id, from this node's Raft log, and <c>local.Open()</c> returns the replica.
-/// <c>Newest()</c> returns the current state with its encoding, as an immutable snapshot that <c>_current</c> holds.
+/// In Gossip.cs, <c>_current</c> holds the state and its encoding as one immutable <c>Snapshot</c>. <c>Newest()</c>
+/// returns that, and calls <c>LoadStored</c> on first use. <c>local.Open()</c> returns this node's replica.
 /// </content>
 internal sealed partial class Gossip
 {
@@ -24,8 +27,8 @@ internal sealed partial class Gossip
     /// <summary>Whether this process has received another replica's gossip state.</summary>
     private volatile bool _hasReceivedFrame;
 
-    // The values of WasStored and FormerHistory, which the first use of the state sets.
-    private volatile bool _wasStored;
+    // The values of ExistedBeforeStart and FormerHistory, which the first use of the state sets.
+    private volatile bool _existedBeforeStart;
     private volatile FolderMetadata? _formerHistory;
 
     /// <summary>
@@ -42,12 +45,12 @@ internal sealed partial class Gossip
     }
 
     /// <summary>Whether the replica existed before this process started.</summary>
-    public bool WasStored
+    public bool ExistedBeforeStart
     {
         get
         {
             EnsureLoaded();
-            return _wasStored;
+            return _existedBeforeStart;
         }
     }
 
@@ -55,19 +58,19 @@ internal sealed partial class Gossip
     /// Whether the folder may have been rolled back unnoticed: it existed before this process, and no other replica's
     /// frame has arrived since the start.
     /// </summary>
-    public bool IsUnconfirmed => !_hasReceivedFrame && WasStored;
+    public bool IsUnconfirmed => !_hasReceivedFrame && ExistedBeforeStart;
 
     /// <summary>
-    /// Whether another replica's state proves that this folder was rolled back past a sweep. It may then have rows that
-    /// were deleted since, and whose tombstones no replica has any more. <c>FolderGuard</c> asks this for each frame
-    /// before <see cref="Receive"/>, which would raise the generation and so hide the rollback.
+    /// Whether another replica's state proves that this folder is an old copy from before a sweep. The folder may then
+    /// have rows that were deleted since, and would bring them back, because the sweep has removed their tombstones.
+    /// <c>FolderGuard</c> calls this before <see cref="Receive"/>, which overwrites the old generation.
     /// </summary>
     /// <remarks>
-    /// A sweep makes a generation the minimum only after every member has stored it. So if the received minimum is 8
-    /// and this folder has generation 7, the folder has lost the 8 that it once stored.
+    /// A sweep raises <c>MinGeneration</c> to 8 only after every member has stored generation 8. So if the received
+    /// minimum is 8 and this folder has generation 7, the folder was rolled back.
     /// <para>
-    /// The exception is a new folder. It starts in generation 0, and stays behind until it has stored a peer's state.
-    /// It may even restart before that, and then looks like an old folder. So its contents decide.
+    /// A new folder is behind too, but harmless: it starts in generation 0. If the node restarts before it has stored a
+    /// higher one, the generation alone would make that folder look old. So its contents are checked as well.
     /// </para>
     /// </remarks>
     public bool HasMissedDeletes(GossipState received)
@@ -88,14 +91,15 @@ internal sealed partial class Gossip
         }
 
         // This process has created the folder, and it is still in its first generation.
-        var isCertainlyNew = !_wasStored && generation == 0;
+        var isCertainlyNew = !_existedBeforeStart && generation == 0;
         return !isCertainlyNew && MayHaveOldRows(local.Open());
     }
 
     /// <summary>
     /// Tells an old folder from a new one by its contents. Either of two signs shows an old one:
     /// <list type="bullet">
-    /// <item>It has a complete table. The tables of a new folder are incomplete until it has fetched their rows.</item>
+    /// <item>It has a table that counts for reads (<c>Complete</c>). In a new folder, no table does until its rows have
+    /// been fetched from the other replicas.</item>
     /// <item>It has rows, and has had contact with another replica. Before the first contact (<c>HasNeverMetPeer</c>),
     /// its only rows are its own new writes, which no sweep can have deleted.</item>
     /// </list>
@@ -136,8 +140,9 @@ internal sealed partial class Gossip
         ContinueWithStoredFolder();
         if (!isSameHistory)
         {
-            // The cluster was recovered without its other disks, which may join later with rows that no replica knows.
-            // Announce that to all replicas.
+            // A recovery keeps only one node. The others may rejoin later with rows that no replica knows, so tell all
+            // replicas to expect that. Where the newest write wins, a delete then leaves a tombstone even if it finds
+            // no row.
             ExpectReturningRows();
         }
     }
@@ -165,7 +170,8 @@ internal sealed partial class Gossip
             await local
                 .Open()
                 .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded]);
-            // The node lists its tables outside the folder too, to tell its own folder from one that was copied here.
+            // Note the history and the folder's tables in a file outside the folder too. By that file, the node later
+            // tells its own folder from one that was copied here.
             local.RecordHistory(history);
             _persisted = snapshot;
             _persistedHistory = history;
@@ -186,13 +192,15 @@ internal sealed partial class Gossip
         _hasReceivedFrame && local.Open().Identity.HasNeverMetPeer && ReferenceEquals(stored, _current);
 
     /// <summary>
-    /// Completes when the folder has stored the id of its history. Without that id, the folder's rows would outlive a
-    /// recovery that has lost their table.
+    /// Completes when the folder has stored the id of its history. Requests wait for this before they write a row,
+    /// because a folder without the id could not notice a later recovery, and would keep tables that the recovery lost.
     /// </summary>
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
 
-    /// <summary>Reads one row from all keys (empty bounds). The first is returned whatever its size.</summary>
+    /// <summary>
+    /// Whether the replica has any row. Empty bounds mean all keys, and the first row is returned whatever its size.
+    /// </summary>
     private static bool HasAnyRow(LocalReplica replica) =>
         replica.Read(from: [], to: [], max: 1, maxBytes: 1).Count > 0;
 
@@ -228,7 +236,7 @@ internal sealed partial class Gossip
     /// </summary>
     private void ContinueWithStoredFolder()
     {
-        _wasStored = true;
+        _existedBeforeStart = true;
         Array.ForEach(local.Open().DroppedTables, tables.RecordDropped);
     }
 }

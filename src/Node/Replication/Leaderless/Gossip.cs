@@ -6,14 +6,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Holds the newest <see cref="GossipState"/>: the members, and the progress of the sweeps that remove tombstones. It
-/// is merged from this node's Raft log, its replica's folder, and the frames (batches of requests or responses) of
-/// other replicas. Thread-safe.
+/// Holds the newest <see cref="GossipState"/> that this node knows: the cluster's members, and the progress of the
+/// sweeps that remove tombstones. The state has three sources: this node's Raft log, its replica's folder on disk, and
+/// other replicas, which send theirs with every frame (a batch of requests or responses). Thread-safe.
 /// </summary>
 /// <remarks>
-/// This keeps quorums correct on a node whose log is behind. The majorities before and after a change of members
-/// overlap, so such a node learns of the change from some response, and repeats its request.
-/// <c>Gossip.Folder.cs</c> loads and stores the state, and judges a folder that is old or from before a recovery.
+/// Gossiping the members keeps quorums correct on a node whose log is behind. For example, D has become a voter, and A
+/// does not know that yet. A writes to a majority of {A, B, C}, learns of D from B's response, and repeats the write
+/// with a majority of all four.
+/// <para>
+/// Sweeps count their rounds in generations, and replicas reject a record that was read before the minimum generation.
+/// <c>Gossip.Folder.cs</c> loads and stores the state.
+/// </para>
 /// </remarks>
 /// <param name="nodes">The members according to this node's Raft log.</param>
 /// <param name="tables">The table definitions, which learn of the drops that the folder has stored.</param>
@@ -26,8 +30,9 @@ internal sealed partial class Gossip(
 )
 {
     /// <summary>
-    /// For how many more sweep generations an abandoned disk could return unnoticed. Replicas recognize a disk as
-    /// outdated once the minimum generation is above the one that it has stored.
+    /// For how many more generations a disk that the cluster has given up (abandoned) could return unnoticed. Its node
+    /// notices that the folder is outdated once the cluster's minimum generation is above the generation in that
+    /// folder.
     /// </summary>
     /// <remarks>
     /// For example, a disk is abandoned while this node is in generation 7. A sweep may already have sent it generation
@@ -59,7 +64,7 @@ internal sealed partial class Gossip(
     public ReplicaNodes Membership => State.Members;
 
     /// <summary>The names of all members, voting or not.</summary>
-    public ImmutableArray<string> Members => Newest().Members;
+    public ImmutableArray<string> MemberNames => Newest().MemberNames;
 
     /// <summary>The replica set of the tables that all voters store.</summary>
     public ReplicaSet Voters => Newest().Voters;
@@ -111,13 +116,12 @@ internal sealed partial class Gossip(
             var merged = (_current?.State ?? LoadStored(state.Members)).Merge(state);
             Invariant.Holds(_current is null || merged.Covers(_current.State), "a replica's gossip state only rises");
 
-            // Configuration identifies a list of members by its index in the Raft log.
+            // Configuration is the Raft log index of the list of members, so it changes when they do.
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
-                // The members have changed. A retried write asks a majority whether an earlier attempt has read the row
-                // (AttemptLog). That attempt may have read former members, so "no" proves nothing. This node therefore
-                // responds "unknown" for all writes that started before now.
-                local.Attempts.ResetHorizon();
+                // A retried write asks a majority whether its earlier attempt has reached them (AttemptLog). That
+                // attempt may have gone to the former members, so this node can no longer rule it out.
+                local.Attempts.MarkEarlierAttemptsUnknown();
             }
 
             // Merge returns the same object if nothing was new, and the encoding then stays valid.
@@ -149,6 +153,6 @@ internal sealed partial class Gossip(
     {
         public ReplicaSet Voters { get; } = ReplicaSet.Of(State.Members);
 
-        public ImmutableArray<string> Members { get; } = [.. State.Members.Nodes, .. State.Members.Learners];
+        public ImmutableArray<string> MemberNames { get; } = [.. State.Members.Nodes, .. State.Members.Learners];
     }
 }

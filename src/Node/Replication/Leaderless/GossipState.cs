@@ -21,12 +21,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// afterwards is not older than those tombstones.
 /// </param>
 /// <param name="MinGeneration">
-/// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
-/// forgotten.
+/// Replicas reject a record that was read in an earlier generation, because its row may have been deleted since, and
+/// the tombstone removed.
 /// </param>
 /// <param name="TimestampFloor">
-/// The latest time of a forgotten tombstone, in microseconds since 1970. New writes get later timestamps, whatever the
-/// clock says.
+/// The time of the latest tombstone that was removed, in microseconds since 1970. New writes get later timestamps,
+/// whatever the clock says.
 /// </param>
 internal sealed record GossipState(
     ReplicaNodes Members,
@@ -36,16 +36,16 @@ internal sealed record GossipState(
 )
 {
     /// <summary>
-    /// The sweep generation until which abandoned disks are expected back. After a recovery or <c>--accept-loss</c>,
-    /// the cluster runs without some disks, which may return with rows that no replica knows. Once
-    /// <see cref="MinGeneration"/> has reached this value, it is above the generation that such a disk has stored. The
-    /// disk's node then recognizes from any frame that its folder is outdated, and sets it aside.
+    /// After a recovery or <c>--accept-loss</c>, the cluster runs without some disks: it has abandoned them. Such a
+    /// disk may return with rows that no replica knows, until <see cref="MinGeneration"/> reaches this value. From then
+    /// on the minimum is above the generation on that disk, so its node sees from any frame that its folder is
+    /// outdated, and starts with an empty one.
     /// </summary>
     public long LossUntilGeneration { get; init; }
 
     /// <summary>
-    /// Which tables have abandoned which disks. A node that finds its disk here moves its rows of that table to a file.
-    /// The list is needed only while <see cref="MayRowsReturn"/>.
+    /// Each entry names a table and a node whose disk that table has abandoned. If that node returns and finds its
+    /// entry, it moves its rows of the table to a file. The list is needed only while <see cref="MayRowsReturn"/>.
     /// </summary>
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 

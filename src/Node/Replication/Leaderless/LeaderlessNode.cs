@@ -15,8 +15,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// It has three kinds of callers. The API uses the components that it exposes, and the metrics read its counts. The
 /// consensus layer calls it as an <see cref="IReplicaHandler"/>, with peers' frames and before the members change.
-/// A table is either placed on some members, or fully replicated on all voters. Its id is <c>Created</c>, the revision
-/// that created it.
+/// A table is either fully replicated on all voters, or placed: split into partitions, each of which is stored on only
+/// some members, its owners. A table's id is <c>Created</c>, the revision that created it.
 /// </remarks>
 internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 {
@@ -107,12 +107,13 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Shows and changes which members own the partitions of placed tables.</summary>
     public Placement Placement { get; }
 
-    /// <summary>Delivers the rows of partitions that this node does not own.</summary>
+    /// <summary>Sends rows of partitions that this node does not own to their owners.</summary>
     public HintedRowDelivery HintedRows { get; }
 
     /// <summary>Removes tombstones that are no longer needed.</summary>
     public TombstoneSweep Sweep { get; }
 
+    /// <summary>Frees the disk space of removed rows.</summary>
     public SpaceReclaimer Reclaimer { get; }
 
     /// <summary>
@@ -191,7 +192,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// </summary>
     public string[] LostFiles => _local.Lost.Files;
 
-    /// <summary>How many rows of this node's replica have several versions.</summary>
+    /// <summary>How many rows of this node's replica have several concurrent versions.</summary>
     public int OpenConflicts => _local.Current?.Conflicts.Count ?? 0;
 
     /// <summary>How often a row has acquired several versions, in the tables with this conflict rule.</summary>
@@ -229,7 +230,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
-    /// <summary>Whether a member has begun to hand off its partitions for its removal.</summary>
+    /// <summary>Whether a member has begun to transfer its partitions for its removal.</summary>
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);
 
     public bool HasTables => Tables.Leaderless.Count > 0;
@@ -268,7 +269,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         // Placed tables can be on any member, and the others only on voters.
         IEnumerable<string> receivers =
             Tables.Placed.Count > 0
-                ? _services.Gossip.Members.Remove(_services.Options.Node)
+                ? _services.Gossip.MemberNames.Remove(_services.Options.Node)
                 : _services.Gossip.Membership.Others;
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, anyTable);
         Task sent = Task.WhenAll(
@@ -283,9 +284,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         // A folder that exists without any table needs the maintenance too, which removes the rows of dropped tables.
         if (Tables.Leaderless.Count > 0 || _local.Exists)
         {
-            // A retried write asks the replicas whether its earlier attempts have reached them (AttemptLog). If the
-            // quorums have changed, "no" proves nothing. So for attempts before now, this node says "unknown".
-            _local.Attempts.ResetHorizon();
+            // A retried write asks the replicas whether its earlier attempt has reached them (AttemptLog). That attempt
+            // may have used another quorum, so this node can no longer rule it out.
+            _local.Attempts.MarkEarlierAttemptsUnknown();
 
             // If this node has lost a disk, record which tables it may have had, so that they count as incomplete.
             _local.RecordLostTables();

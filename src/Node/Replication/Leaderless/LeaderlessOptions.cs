@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
     /// <summary>
-    /// On a low disk, read repairs may use the disk's reserve, but must leave half of it free for deletes and the log.
-    /// They need not leave more than this many bytes.
+    /// A disk is low when its free space is below the configured reserve. Repairs that a read waits for may still use
+    /// that reserve, but must leave half of it, or this many bytes if that is less, for deletes and the log.
     /// </summary>
     private const long MaxProtectedReserve = 256 << 20;
 
@@ -21,7 +21,10 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>The number of the cluster's history. A restore or a recovery starts the next one.</summary>
     public int Epoch { get; init; } = 1;
 
-    /// <summary>This node's failure domain, until the Raft log has one for it; null for a zone of its own.</summary>
+    /// <summary>
+    /// This node's zone (a group of nodes that may fail together), unless the Raft log already has one for it; null for
+    /// a zone of its own.
+    /// </summary>
     public string? Zone { get; init; }
 
     /// <summary>This node's relative share of the partitions, until the Raft log has one for it.</summary>
@@ -30,7 +33,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>How many bytes per second this node transfers when partitions move.</summary>
     public long MoveRate { get; init; } = 32 << 20;
 
-    /// <summary>Where the leader writes layouts; null where this node never leads.</summary>
+    /// <summary>Proposes changes of the partitions' owners to the Raft log; null where this node never leads.</summary>
     public IPlacementLog? Log { get; init; }
 
     /// <summary>

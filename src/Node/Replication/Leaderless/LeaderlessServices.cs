@@ -8,13 +8,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// The services that all code for tables without a leader shares on one node, and the checks that admit a client's
-/// request. A table's id is <c>table.Created</c>, the revision that created it.
+/// request. A table is either stored by all voters, or placed: split into partitions, whose owners its layout lists.
+/// Its id is <c>table.Created</c>, the revision that created it.
 /// </summary>
 /// <param name="Options">The settings.</param>
 /// <param name="Tables">The table definitions.</param>
 /// <param name="Local">Opens this node's replica.</param>
 /// <param name="Gossip">The members, and the progress of tombstone sweeps.</param>
-/// <param name="Guard">Detects a folder that was rolled back or belongs to another history.</param>
+/// <param name="Guard">Detects that the replica's folder was rolled back, or is from before a recovery.</param>
 /// <param name="Peers">The connections to the other replicas.</param>
 /// <param name="Layouts">Which members own the partitions of placed tables.</param>
 /// <param name="Time">The clock.</param>
@@ -74,13 +75,13 @@ internal sealed record LeaderlessServices(
     /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
-        // A folder that was rolled back would serve old rows as current. So after a start, wait briefly for the first
-        // exchange with the members that remember how far this node had written (the greeting), which reveals that.
+        // A folder that was restored from an old disk snapshot would serve old rows as current. Other members remember
+        // how far this node had written, so after a start, wait briefly for the first of their responses.
         await Witnesses.WaitForGreetingAsync(cancellation);
         var replica = await Local.OpenAsync(table.Created);
 
-        // A recovery starts a new history of the cluster, which may lack this table. The folder notices that only by
-        // the id of the history that it has stored, so that must be on disk before any row. Usually it already is.
+        // The folder must have the id of the cluster's history before it gets any row. A later recovery changes that
+        // id, which tells the node to check whether the folder's tables still exist. Usually it is stored already.
         await Gossip.PersistHistoryAsync();
         return replica;
     }

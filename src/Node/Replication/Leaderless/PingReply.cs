@@ -1,11 +1,14 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// A replica's response to <see cref="ReplicaRequestKind.Ping"/>: <c>time:i64, [1 if it has undelivered rows]</c>.
+/// A replica's response to <see cref="ReplicaRequestKind.Ping"/>. Its payload (the response's <c>Record</c>) is
+/// <c>time:i64</c>, followed by the byte 1 if the replica has undelivered rows.
 /// </summary>
-/// <param name="Time">Its clock, in microseconds since 1970.</param>
+/// <param name="Time">
+/// Its clock, in microseconds since 1970. Sweeps and backups expire rows by the slowest clock.
+/// </param>
 /// <param name="HasUndeliveredRows">
-/// Whether it is a learner with rows that a majority of the voters may still lack.
+/// Whether it is a learner with rows that a majority of the voters may still lack. Its removal waits while it has.
 /// </param>
 internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
 {

@@ -13,6 +13,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// that responds, so it needs no disk space and can start sending at once. Tombstones are left out: a restore starts
 /// from a single replica, so no other one could bring a deleted row back. A backup calls <c>StartAsync</c>, and then
 /// either <c>ReadAsync</c> or, for an older format, <c>SaveAsync</c>.
+/// <para>
+/// A table is either stored by all voters, or placed: each of its partitions is stored by some members, its owners. A
+/// sloppy read is one that makes do with the replicas that respond.
+/// </para>
 /// </summary>
 internal sealed class ReplicaBackup : IReplicaRows
 {
@@ -237,8 +241,9 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// A quorum read leaves the local replica out if it is a learner's or incomplete. That replica may still be the
-    /// only one with a row, so this adds its page. Some reads include a newcomer's page, and merging twice is harmless.
+    /// Adds the local replica's page unless the quorum read is certain to have included it. That read may leave out a
+    /// replica that lacks writes, as on a learner, although it may be the only one with some row. Adding the page twice
+    /// is harmless, because the pages are merged.
     /// </summary>
     private void AddLocalPageIfMissing(List<ReplicaPage> pages, Table table, StorageKeyRange range)
     {

@@ -3,8 +3,8 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The kinds of requests that one replica sends to another. Each summary says what the receiver does. A layout lists
-/// the owners of a placed table's partitions. A sweep generation counts the rounds of <see cref="TombstoneSweep"/>.
+/// The kinds of requests that one replica of a table without a leader sends to another. Each summary says what the
+/// receiver does. A placed table is split into partitions, and its layout lists the members that own each.
 /// </summary>
 internal enum ReplicaRequestKind : byte
 {
@@ -14,7 +14,9 @@ internal enum ReplicaRequestKind : byte
     /// <summary>Merges a record into its own, and responds when the result is on disk.</summary>
     Write = 2,
 
-    /// <summary>Compares the sender's hash of a key range with that of its own rows.</summary>
+    /// <summary>
+    /// Compares the sender's hash of a key range with its own, and lists each row's hash if they differ.
+    /// </summary>
     Compare = 3,
 
     /// <summary>Counts one page of a table's rows, starting at a key.</summary>
@@ -62,7 +64,7 @@ internal enum ReplicaRequestKind : byte
     Repair = 15,
 
     /// <summary>
-    /// Returns the last sweep generation in which it had hinted rows of a partition, which it does not own.
+    /// Reports when it last had rows of a partition that it does not own: see <see cref="HintedRowsReply"/>.
     /// </summary>
     HintedRows = 16,
 
@@ -86,8 +88,9 @@ internal enum ReplicaRequestKind : byte
 /// <param name="StorageKey">The row's storage key: its partition's id, followed by its key.</param>
 /// <param name="Argument">
 /// A number whose meaning depends on the kind. For a read or a comparison, it is the hash of what the sender already
-/// has. For a write, it is the sweep generation in which its record was read (see <see cref="TombstoneSweep"/>). For
-/// the other kinds, see their cases in <c>ReplicaServer</c>.
+/// has. For a write, it is the sweep generation in which its record was read: a counter that
+/// <see cref="TombstoneSweep"/> raises, so that a delayed write can't bring a deleted row back. For the other kinds,
+/// see their cases in <c>ReplicaServer</c>.
 /// </param>
 /// <param name="Record">
 /// A payload, despite its name: a write's record, the end of a range, or the attempt that a read is for; may be empty.
@@ -103,6 +106,9 @@ internal readonly record struct ReplicaRequest(
     /// The length in a frame without key and record: <c>kind:u8, key length:u16, argument:u64, record length:i32</c>.
     /// </summary>
     public const int FixedLength = sizeof(byte) + sizeof(ushort) + sizeof(ulong) + sizeof(int);
+
+    /// <summary>An id that no table has, for a request that only probes a node.</summary>
+    public const long NoTable = 0;
 
     /// <summary>
     /// The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a

@@ -1,5 +1,6 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
+/// <summary>The kinds of responses that one replica of a table without a leader sends to another.</summary>
 internal enum ReplicaResponseKind : byte
 {
     /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
@@ -22,8 +23,8 @@ internal enum ReplicaResponseKind : byte
 internal enum ReplicaRejection : byte
 {
     /// <summary>
-    /// The replica is not ready: it has yet to finish comparisons with other replicas, or to move the rows of an
-    /// abandoned disk to a file.
+    /// The replica is not ready: it has yet to finish comparisons with other replicas, or the table has continued
+    /// without its disk or the sender's (<c>--accept-loss</c>).
     /// </summary>
     NotYet = 1,
 
@@ -56,7 +57,10 @@ internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOn
     /// <summary>How far reads can trust the replica's rows of the table, as of just before it read them.</summary>
     public Completeness Completeness { get; init; }
 
-    /// <summary>For a placed table, the id of the responding disk; otherwise 0.</summary>
+    /// <summary>
+    /// The id of the responding replica, which changes when it loses its rows. The requester checks it for a placed
+    /// table, whose partitions are assigned to replicas by id. For other tables it may be 0.
+    /// </summary>
     public ulong Disk { get; init; }
 
     /// <summary>The response that the replica has the same as the sender.</summary>

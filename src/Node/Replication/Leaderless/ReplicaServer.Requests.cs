@@ -4,21 +4,21 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class serves the requests that nodes send to this node's replica. This part has the single kinds of requests.
-/// Every request has a storage key, a number (<c>Argument</c>) and a payload (<c>Record</c>), whose meanings depend on
-/// the kind. A table's id is the revision that created it.
+/// The class serves the requests that nodes send to this node's replica of the tables without a leader.
+/// ReplicaServer.cs unpacks a batch of them, and this part serves each kind. Every request has a storage key (a
+/// partition's id followed by a row's key), a number (<c>Argument</c>) and a payload (<c>Record</c>), whose meanings
+/// depend on the kind.
 /// <para>
-/// Some requests are handed on. <c>jobs</c> fills and compares partitions in the background, <c>antiEntropy</c> knows
-/// which comparisons have finished, and <c>transition</c> prepares this node to gain or lose its vote. <c>delivery</c>
-/// knows whether this node, as a learner, has rows that the voters may lack.
+/// A placed table has many partitions, and its layout lists the members that own each. Any other table is a single
+/// partition, which all voters store. A sweep is the background job that removes the tombstones of deleted rows.
 /// </para>
 /// </content>
 internal sealed partial class ReplicaServer
 {
     /// <summary>
-    /// Returns a row's record, unless the sender has the same. In the read phase of a write, the payload names that
-    /// write's attempt, which is logged. The read is rejected if the client has already retried the write, because the
-    /// old attempt could otherwise overwrite a write that followed the retry.
+    /// Returns a row's record, unless the sender has the same. A write starts with such a read, and its payload then
+    /// says which attempt of that write it is. If the client has retried the write since, the read is rejected, so that
+    /// the delayed attempt can't overwrite a later write.
     /// </summary>
     private ReplicaResponse Read(LocalReplica replica, in ReplicaRequest request)
     {
@@ -83,7 +83,10 @@ internal sealed partial class ReplicaServer
                 // this node's time, for tombstone sweeps, and whether it has yet to deliver rows to the voters. The
                 // leader does not remove a learner before that delivery.
                 await replica.DrainAsync();
-                return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
+                return new PingReply(
+                    services.Clock.Now,
+                    learnerDelivery.IsPending(services.Gossip.Membership)
+                ).ToResponse();
             case ReplicaRequestKind.Fence:
                 // A new owner is about to fetch a partition, and sends the layout with its move. Store that, so that
                 // later writers learn of the move, and finish the earlier writes, so that the fetch sees them.
@@ -93,9 +96,10 @@ internal sealed partial class ReplicaServer
                 return ReplicaResponse.Stored;
             case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
                 // Start fetching or comparing a partition in the background, or return that job's result.
-                return jobs.Respond(request);
+                return partitionJobs.Respond(request);
             case ReplicaRequestKind.HintedRows:
-                // Tell a sweep when this node last had hinted rows of the partition, which may be older than a delete.
+                // Tell a sweep when this node last had rows of a partition that it does not own. Such a row gets no
+                // tombstone, so delivering it later could undo a delete.
                 return HintedRowsReply.Respond(replica, partition);
             case ReplicaRequestKind.List:
                 // Return the first rows of a key range across several partitions of a placed table.
@@ -143,10 +147,10 @@ internal sealed partial class ReplicaServer
             isReady =
                 kind == ReplicaRequestKind.IsCaughtUp
                     ? antiEntropy.IsCaughtUp(services.Gossip.Membership)
-                    : transition.Prepare(services.Gossip.Membership);
+                    : voteTransition.Prepare(services.Gossip.Membership);
         }
 
-        // The due comparisons make this replica ready. No response kind means "ready", so Same stands for it.
+        // Start the comparisons that this replica still needs to become ready. The response Same means "ready".
         wakeMaintenance();
         return isReady ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
     }

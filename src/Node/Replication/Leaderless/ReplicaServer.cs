@@ -9,16 +9,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// handles frames; <c>ReplicaServer.Requests.cs</c> has the single kinds of requests.
 /// </summary>
 /// <param name="antiEntropy">Knows which comparisons have finished.</param>
-/// <param name="transition">Prepares for gaining or losing the vote.</param>
-/// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
-/// <param name="jobs">Fills and compares partitions.</param>
+/// <param name="voteTransition">Prepares for gaining or losing the vote.</param>
+/// <param name="learnerDelivery">Knows whether this node has rows that the voters may lack.</param>
+/// <param name="partitionJobs">Fills and compares partitions.</param>
 /// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
 internal sealed partial class ReplicaServer(
     LeaderlessServices services,
     AntiEntropy antiEntropy,
-    VoteTransition transition,
-    LearnerDelivery delivery,
-    PartitionJobs jobs,
+    VoteTransition voteTransition,
+    LearnerDelivery learnerDelivery,
+    PartitionJobs partitionJobs,
     Action wakeMaintenance
 )
 {
@@ -33,14 +33,14 @@ internal sealed partial class ReplicaServer(
     {
         var (senderState, requests) = ReplicaFrames.DecodeRequests(body);
 
-        // A frame starts with its sender's gossip state (the members and sweeps that it knows) and identity. The guard
-        // throws if they show that this folder must not serve, as one from before a recovery.
+        // A frame starts with what its sender knows of the members and the tombstone sweeps (its gossip state), and
+        // with its identity. FolderGuard throws if those show that this node's rows are unusable, as after a recovery.
         var sender = await services.Guard.ReceiveAsync(senderState);
         var responses = await ServeAsync(requests, TablesThatAbandoned(sender, senderState));
 
-        // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
-        // change may have scanned past these rows before they were written. The sender then learns of the change from
-        // this response, and repeats its write with the new members.
+        // Encode the gossip state only now, after the writes. Suppose that a voter was added meanwhile, and copied this
+        // replica's rows just before these were written. The sender then learns of the new voter from this response,
+        // and repeats its write with the new members.
         var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
 
         // Remember the sender's new mark (how far it has written) only now. The response had to carry its previous
@@ -74,10 +74,11 @@ internal sealed partial class ReplicaServer(
             return null;
         }
 
-        // The sender is this disk, which IsBlocked checks already.
+        // abandonedTables is for other senders. IsBlocked checks whether a table has abandoned this node's disk.
         var responses = await ServeAsync([.. requests], abandonedTables: []);
 
-        // Callers check which disk has responded. These responses came in no frame, so add this disk's id here.
+        // Callers check the id of the responding disk, to notice a node that has lost its rows. For another node,
+        // ReplicaQueue adds that id. This node's is its replica's Origin.
         return Array.TrueForAll(responses, response => response.IsAccepted)
             ? Array.ConvertAll(responses, response => response with { Disk = services.Local.Open().Origin })
             : null;
@@ -95,13 +96,13 @@ internal sealed partial class ReplicaServer(
             return [];
         }
 
-        return services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(senderState));
+        return services.Abandoned.TablesWithLossUnknownTo(sender.Node, services.Guard.GossipStateOf(senderState));
     }
 
     /// <summary>
-    /// Whether a table has abandoned this node's own disk, and the node has yet to move its rows of it to a file. Until
-    /// then it rejects the table's requests. It also rejects all pings, which holds up the tombstone sweeps. If they
-    /// advanced, the gossip state would stop listing the abandoned disk before its rows were moved.
+    /// Whether a request must be rejected because a table has continued without this node's own disk, and the node has
+    /// yet to move its old rows to a file. That blocks the table's requests, and the pings of all tables. Tombstone
+    /// sweeps need those pings, and after a few more rounds they would make the cluster forget the abandoned disk.
     /// </summary>
     private bool IsBlocked(ReplicaRequestKind kind, long table) =>
         kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
@@ -113,7 +114,7 @@ internal sealed partial class ReplicaServer(
     /// </summary>
     private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] abandonedTables)
     {
-        // Store the received gossip state first. A tombstone sweep takes a response as proof that it is on this disk.
+        // Store the received gossip state first, because a sweep takes any response as proof that the state is on disk.
         await services.Gossip.PersistAsync();
         var responses = new ReplicaResponse[requests.Length];
         var writes = new List<ReplicaWrite>();
@@ -172,8 +173,9 @@ internal sealed partial class ReplicaServer(
                 continue;
             }
 
-            // The completeness tells the sender whether this response counts for a read. Take it first: a refill could
-            // finish in between, and a row that was still missing would seem absent from a complete replica.
+            // The completeness tells the sender whether this replica may have lost rows of the table. Read it before
+            // the row. Otherwise a refill could finish in between, and a row that was still missing would seem absent
+            // from a complete replica.
             var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
             var response =
                 request.Kind == ReplicaRequestKind.Read

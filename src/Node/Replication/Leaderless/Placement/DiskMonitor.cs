@@ -9,10 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record Obstacle(string Node, string Why);
 
 /// <summary>
-/// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
-/// placement is planned from this. A member reports its disk's id, whether that is low on space, its zone, and its
-/// weight (its relative share of the partitions). The monitor has no timer: <c>PartitionMover</c> calls
-/// <see cref="RefreshAsync"/> in each round, and so do the operators' commands that need fresh responses. Thread-safe.
+/// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. The leader
+/// decides from this which members store which partitions of the placed tables. A member reports its disk's id, whether
+/// that is low on space, its zone, and its weight (its relative share of the partitions). The monitor has no timer:
+/// <c>PartitionMover</c> calls <see cref="RefreshAsync"/> in each round, and so do the operators' commands that need
+/// fresh responses. Thread-safe.
 /// </summary>
 internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer server)
 {
@@ -40,7 +41,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     {
         lock (_gate)
         {
-            var all = services.Gossip.Members;
+            var all = services.Gossip.MemberNames;
             foreach (var gone in _members.Keys.Except(all).ToList())
             {
                 _members.Remove(gone);
@@ -48,8 +49,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
             foreach (var node in all)
             {
-                // A member's silence counts from RespondedAt. If this node has not been polling it, that starts now, or
-                // a new leader would at once take every member for silent.
+                // A member counts as silent by the time since RespondedAt. If this node has not been polling it, as
+                // when it has just become the leader, start that time now. Otherwise every member would seem silent at
+                // once.
                 if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
                 {
                     _members[node] = member = new PollState { RespondedAt = services.Time.GetTimestamp() };
@@ -125,7 +127,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// </summary>
     public PlacementSettings WithReports(PlacementSettings settings)
     {
-        var all = services.Gossip.Members;
+        var all = services.Gossip.MemberNames;
         var former = settings.Members.Keys.Except(all).ToList();
         if (former.Count > 0 && !AwaitsMembersAfterRecovery(settings))
         {
@@ -161,17 +163,17 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>
     /// Whether a member was removed and has joined again under the same name. Its removal set <c>IsLeaving</c> and the
-    /// weight 0, which must not apply to the new member. The sign is that it now reports another disk. A stored disk
-    /// of 0 is no such sign, because it only means that none was reported before.
+    /// weight 0, which must not apply to the new member. The sign is that it now reports another disk. Its first report
+    /// of a disk is no such sign.
     /// </summary>
     private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
-        stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != 0;
+        stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != Disk.UnknownId;
 
     /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
     public List<Candidate> Candidates(PlacementSettings settings) =>
         [
             .. services
-                .Gossip.Members.Select(settings.CandidateOf)
+                .Gossip.MemberNames.Select(settings.CandidateOf)
                 .Select(member => member with { AcceptsPartitions = AcceptsPartitions(member.Disk) }),
         ];
 
@@ -196,8 +198,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>Polls one member, and stores its reply or the failure.</summary>
     /// <remarks>
-    /// A poll also collects layouts, because after a recovery a member may have a newer one than the log. Any request
-    /// that names a placed table makes the receiver return a newer layout of it, which <see cref="LayoutCache"/> keeps.
+    /// A poll also collects layouts (the lists of each partition's owners), because after a recovery a member may have
+    /// a newer one than the log. That takes no code here: any request that names a placed table makes the receiver
+    /// return its layout if that is newer, and <see cref="LayoutCache"/> keeps it.
     /// </remarks>
     private async Task PollAsync(string node, PollState member)
     {
@@ -233,10 +236,10 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// <summary>Asks a member for its disk's state, and for the layouts of some tables; null if that fails.</summary>
     private async Task<DiskReply?> RequestDiskAsync(string node, IReadOnlyList<Table> tables)
     {
-        // Without any table, a single request names the table id 0.
+        // Each request names one table by its first partition. Without any table, a single request names none.
         var requests = tables
             .Select(table => StorageKeys.Partition(table.Created, number: 0))
-            .DefaultIfEmpty()
+            .DefaultIfEmpty(ReplicaRequest.NoTable)
             .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
         var responses = await server.RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads);
         return responses is null ? null : DiskReply.Of(responses[0]);

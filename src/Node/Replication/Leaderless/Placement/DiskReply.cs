@@ -2,10 +2,13 @@ using System.Text;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
+/// <summary>
+/// What a member reports about its disk, so that the leader can decide which partitions it stores: <c>id:u64,
+/// weight:i32, low:u8, zone</c>.
+/// </summary>
 /// <param name="Id">The id of its replica.</param>
 /// <param name="Weight">Its relative share of the partitions, from its options.</param>
-/// <param name="IsLow">Whether the disk has less free space than its reserve plus the working space.</param>
+/// <param name="IsLow">Whether the disk has too little free space to accept rows.</param>
 /// <param name="Zone">The group of members with which it may fail together, from its options.</param>
 internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
 {

@@ -6,9 +6,11 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Delivers the hinted rows of one partition, which this node has without owning it: probes its owners, sends them the
-/// rows, and removes those here. The replica set lists the owners, with the disk that the layout names for each, and
-/// its <c>Version</c> rises when they change. A subset of the owners is a bit mask over their indexes.
+/// The class delivers hinted rows: rows that this node has of partitions that other members own, as when it has stored
+/// a write for an unreachable owner. This part delivers one partition. It probes the owners, sends them the rows, and
+/// removes the rows here once all owners have them. The replica set lists the owners, each with the id of the disk to
+/// which the partition is assigned, and its <c>Version</c> rises when they change. A subset of the owners is a bit mask
+/// over their indexes.
 /// </content>
 internal sealed partial class HintedRowDelivery
 {
@@ -22,14 +24,14 @@ internal sealed partial class HintedRowDelivery
         CancellationToken stop
     )
     {
-        // Start all probes before awaiting any. The set has this node's name only if it names a disk that this node has
-        // lost, and that owner stays unreached.
+        // Start all probes before awaiting any. An owner with this node's own name is a disk that this node has lost,
+        // so it is skipped, and stays unreached.
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node && !probes.ContainsKey(node)))
         {
             // The request asks only for the node's disk, so it names no table.
             probes[node] = services.Peers.RequestAsync(
                 node,
-                ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0),
+                ReplicaRequest.ForTable(ReplicaRequestKind.Disk, ReplicaRequest.NoTable),
                 PeerChannel.CopyReads
             );
         }
@@ -60,7 +62,7 @@ internal sealed partial class HintedRowDelivery
         CancellationToken stop
     )
     {
-        Invariant.Holds(replicaSet.LocalIndex < 0, "an owner never delivers its own partition as hinted rows");
+        Invariant.Holds(!replicaSet.IncludesThisNode, "an owner never delivers its own partition as hinted rows");
         var targets = Enumerable
             .Range(0, replicaSet.Nodes.Length)
             .Where(ownerIndex => (reached & (1ul << ownerIndex)) != 0);
@@ -146,12 +148,13 @@ internal sealed partial class HintedRowDelivery
     }
 
     /// <summary>
-    /// Removes rows from this node that all owners of the replica set with <paramref name="setVersion"/> now have.
+    /// Removes rows from this node that all owners of the replica set with <paramref name="replicaSetVersion"/> now
+    /// have.
     /// </summary>
     private async Task RemoveAsync(
         LocalReplica replica,
         long partition,
-        long setVersion,
+        long replicaSetVersion,
         IReadOnlyList<StoredReplicaRow> rows
     )
     {
@@ -176,7 +179,8 @@ internal sealed partial class HintedRowDelivery
         {
             // A row that was written since, or has other owners now, stays until a later pass has delivered it again.
             var isStillDelivered =
-                stored.Span.SequenceEqual(delivered.Record) && services.ReplicasOf(partition).Version == setVersion;
+                stored.Span.SequenceEqual(delivered.Record)
+                && services.ReplicasOf(partition).Version == replicaSetVersion;
 
             // It also stays if the generation has risen to 8 meanwhile, because the recorded 7 would then be wrong.
             var mayRemove = isStillDelivered && services.Gossip.State.Generation == generation;

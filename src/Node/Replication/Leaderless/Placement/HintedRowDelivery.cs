@@ -3,18 +3,18 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Delivers hinted rows: rows on this node of partitions that it does not own. It sends them to all owners, and then
-/// removes them here. Such rows come from standing in for an unreachable owner, from having owned the partition before
-/// a move, or from coordinating a write that an owner missed. Sets of owners are bit masks, with one bit for each index
-/// in the replica set. This file decides which partitions to deliver, and HintedRowDelivery.Sending.cs delivers one.
+/// Delivers hinted rows to their owners, and then removes them here. A placed table is split into partitions, each
+/// stored by some members, its owners. A hinted row is a row on this node of a partition that it does not own. It has
+/// the row from storing it for an unreachable owner, or from having owned the partition before a move.
 /// </summary>
 /// <remarks>
-/// For example, A, B and C own a partition, and D has stood in for C. While C is down, D sends the rows to A and B and
-/// keeps them: a partial delivery. Once C responds, D sends them to all three, and removes them.
+/// For example, A, B and C own a partition, and D has stored a write for C. While C is down, D sends the row to A and B
+/// and keeps it: a partial delivery. Once C responds, D sends the row to all three, and removes it.
 /// <para>
-/// Usually there are none, and looking for them must be cheap. So a table that had none is not searched again until its
-/// owners change or its write counter rises. <c>ReplicaMaintenance</c> applies that rule to all tables together
-/// (<see cref="IsDue"/>) before it starts a pass. A partition that had no rows at all needs only its write counter.
+/// <c>ReplicaMaintenance</c> starts a pass whenever <see cref="IsDue"/>. Usually there are no hinted rows, so looking
+/// for them must be cheap. One rule does that: what was found empty is not searched again until it is written (its
+/// write counter rises) or gets other owners. The rule is applied to all tables together, then to each table, and then
+/// to each partition. HintedRowDelivery.Sending.cs delivers one partition.
 /// </para>
 /// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)
@@ -39,8 +39,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     public bool IsDue => Inputs != _inputsWhenEmpty;
 
     /// <summary>
-    /// Everything that can give this node hinted rows: a change of the tables, layouts or members, or a write to any
-    /// placed table. While these stay the same, a pass that found no such rows need not be repeated.
+    /// Everything that can give this node hinted rows: the tables, their owners and the members (<c>JobInputs</c>), and
+    /// the count of writes to all placed tables.
     /// </summary>
     private (JobInputs, long WriteCount) Inputs => (services.ReadJobInputs(), services.Local.Open().WriteCounts.Total);
 
@@ -99,7 +99,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         {
             var writeCount = replica.WriteCounts.Of(partition);
             var replicaSet = services.ReplicasOf(partition);
-            var isOwnedOrDropped = replicaSet.LocalIndex >= 0 || replicaSet.Nodes.IsEmpty;
+            var isOwnedOrDropped = replicaSet.IncludesThisNode || replicaSet.Nodes.IsEmpty;
             if (isOwnedOrDropped || state.IsStillEmpty(partition, writeCount))
             {
                 continue;
@@ -137,6 +137,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         CancellationToken stop
     )
     {
+        // A set of owners is a bit mask, with one bit for each index in the replica set.
         var reached = await ProbeOwnersAsync(replicaSet, probes, stop);
         var delivery = new Delivery(replicaSet.Version, reached, writeCount);
         if (!IsDeliveryDue(state, partition, delivery))
@@ -182,7 +183,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             return true;
         }
 
-        var hasOtherTargets = last.SetVersion != planned.SetVersion || last.Reached != planned.Reached;
+        var hasOtherTargets = last.ReplicaSetVersion != planned.ReplicaSetVersion || last.Reached != planned.Reached;
         var hasNewRows = last.WriteCount != planned.WriteCount;
         return hasOtherTargets || (hasNewRows && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay);
     }
@@ -191,7 +192,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// One delivery of a partition: the version of its replica set, the mask of the owners that were reached, its write
     /// counter, and the timestamp of its end, once it has been carried out.
     /// </summary>
-    private readonly record struct Delivery(long SetVersion, ulong Reached, long WriteCount, long EndedAt = 0);
+    private readonly record struct Delivery(long ReplicaSetVersion, ulong Reached, long WriteCount, long EndedAt = 0);
 
     /// <summary>What the earlier passes have found in one table, so that the next can skip work.</summary>
     private sealed class TableState

@@ -1,22 +1,29 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The response to <see cref="ReplicaRequestKind.HintedRows"/>: when a node last had rows of a partition that it does
-/// not own. A tombstone sweep asks, because such a row could bring a deleted one back. A member's removal asks too,
-/// because it would lose such a row.
+/// The response to <see cref="ReplicaRequestKind.HintedRows"/>: when a node last had hinted rows of a partition. Those
+/// are rows of a partition that it does not own, which it keeps until it has delivered them to the owners.
 /// </summary>
+/// <remarks>
+/// The removal of a member waits until the member has no such rows. A sweep of tombstones waits until no node has had
+/// any since its last pass, because a row that is still in flight could bring a deleted one back. Time is counted in
+/// generations: each pass of a sweep starts the next one.
+/// </remarks>
 internal readonly struct HintedRowsReply
 {
-    // It is one number: the generation (the counter of tombstone sweeps) of the last removal, or one of these.
+    // The payload is one number: the last generation in which the node had such rows. Never is below every generation,
+    // and Now is above, so that one comparison covers all three cases.
     private const long Never = -1;
     private const long Now = long.MaxValue;
 
-    private readonly long _generation;
+    private readonly long _lastGenerationWithRows;
 
-    public HintedRowsReply(ReplicaResponse response) => _generation = BitConverter.ToInt64(response.Record.Span);
+    public HintedRowsReply(ReplicaResponse response) =>
+        _lastGenerationWithRows = BitConverter.ToInt64(response.Record.Span);
 
-    public bool HasRowsNow => _generation == Now;
+    public bool HasRowsNow => _lastGenerationWithRows == Now;
 
+    /// <summary>Builds the response for this node's replica.</summary>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
             BitConverter.GetBytes(
@@ -25,5 +32,5 @@ internal readonly struct HintedRowsReply
         );
 
     /// <summary>Whether it has had no rows in this generation or a later one.</summary>
-    public bool HasHadNoneSince(long generation) => _generation < generation;
+    public bool HasHadNoRowsSince(long generation) => _lastGenerationWithRows < generation;
 }

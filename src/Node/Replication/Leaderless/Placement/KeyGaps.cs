@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Caches the key ranges (gaps) that range reads have found empty in each placed partition, until its next write. A
-/// list of a placed table merges all partitions by key, so each page needs the next row of every partition. With large
-/// rows those reads are expensive, and most are repeated for the next page. Thread-safe.
+/// Caches the key ranges (gaps) that range reads have found empty in each partition, until its next write. A placed
+/// table spreads its keys over partitions by their hash. Listing it merges all partitions by key, so each page needs
+/// the next row of every partition. With large rows those reads are expensive, and most are repeated for the next page.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
 /// For example, a list is at the key "b", and the next row of some partition is "x". The cache remembers that this

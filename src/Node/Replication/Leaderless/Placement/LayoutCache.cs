@@ -5,10 +5,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Caches the newest layout of each placed table (which disks own which partitions), from this node's Raft log, its
-/// disk and the responses of other replicas. Each frame (batch) of requests for such a table also asks the receiver for
-/// a newer layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests
-/// need no leader. Thread-safe.
+/// A placed table is split into partitions, and its layout says which disks own each. This caches the newest layout of
+/// each such table, from this node's Raft log, its disk and the responses of other replicas. Each frame (batch) of
+/// requests for such a table also asks the receiver for a newer layout. So a node whose log is behind learns of a move
+/// from the first replica that knows of it, and requests need no leader. Thread-safe.
 /// </summary>
 /// <param name="node">This node's name.</param>
 /// <param name="rows">The layouts and settings in this node's Raft log.</param>
@@ -80,8 +80,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     }
 
     /// <summary>
-    /// Builds the request that makes another replica store this node's layout and finish its pending writes. That is a
-    /// fence: each of its later responses reports this layout, so no write under an older one succeeds there unnoticed.
+    /// Builds the request that makes another replica store this node's layout and finish its pending writes. This is
+    /// called a fence. Afterwards the replica reports this layout with every response, so a node that still writes
+    /// under an older layout learns of the new owners, and repeats its write with them.
     /// </summary>
     public ReplicaRequest FenceRequest(long table) =>
         new(
@@ -112,9 +113,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             {
                 var received = TableLayout.Read(encoded);
 
-                // A retried write asks the row's owners whether an earlier attempt has reached them (AttemptLog). If
-                // the owners have changed, "no" proves nothing. So for attempts before now, this node says "unknown".
-                local.Attempts.ResetHorizon();
+                // A retried write asks the row's owners whether its earlier attempt has reached them (AttemptLog). That
+                // attempt may have gone to the former owners, so this node can no longer rule it out.
+                local.Attempts.MarkEarlierAttemptsUnknown();
                 _layouts[table] = new CachedLayout(received, encoded.ToArray());
                 Interlocked.Increment(ref _version);
             }
@@ -152,6 +153,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         }
     }
 
+    /// <summary>Forgets the layouts of dropped tables.</summary>
     public void Prune(TableRouter tables)
     {
         foreach (var table in _layouts.Keys.Where(tables.IsGone))
@@ -162,8 +164,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
     /// <summary>
     /// Appends a layout request for each placed table in a frame that <c>ReplicaQueue</c> is about to send. The
-    /// receiver calls <see cref="Respond"/> after the frame's writes are on disk, so a coordinator learns of any fence
-    /// that preceded its write. The queue then passes the responses to <see cref="ReceiveLayouts"/>.
+    /// receiver calls <see cref="Respond"/> after the frame's writes are on disk, so the sender learns of any move that
+    /// started before its write was stored. The queue then passes the responses to <see cref="ReceiveLayouts"/>.
     /// </summary>
     public void AddLayoutRequests(List<ReplicaRequest> requests)
     {

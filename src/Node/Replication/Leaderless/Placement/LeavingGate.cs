@@ -5,23 +5,26 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
-/// (share of the partitions) 0, and must hand off all its rows. A dead one may go if half of each partition's owners
-/// remain.
+/// Delays a member's removal, on the leader, until no placed table can lose a row by it. Such a table is split into
+/// partitions, each stored by some members, its owners. A live member gets the weight (share of the partitions) 0, and
+/// must hand off all its rows. A dead one may go if half of each partition's owners remain.
 /// </summary>
 /// <remarks>
-/// The caller is <c>ReplicaGate</c>, in the consensus layer, which decides whether the member is alive or dead. Once a
-/// member is marked as leaving, it never counts as dead there by its silence alone, because it may just be restarting
-/// with rows that it has yet to hand off. Only an operator can then declare it dead.
+/// The caller is <c>ReplicaGate</c>, in the consensus layer, which decides whether the member is alive or dead. A
+/// silent member normally counts as dead after a few seconds. But one that is marked as leaving does not, because it
+/// may just be restarting with rows that it has yet to hand off. Only an operator can then declare it dead.
 /// </remarks>
 internal sealed class LeavingGate(
     LeaderlessServices services,
     ReplicaServer server,
-    DiskMonitor disks,
+    DiskMonitor diskMonitor,
     Action wakeMaintenance
 )
 {
-    /// <summary>The member is asked about the hinted rows of this many tables in one batch.</summary>
+    /// <summary>
+    /// The member is asked about this many tables at once whether it has hinted rows: rows that it keeps for a
+    /// partition's owners, and has yet to deliver.
+    /// </summary>
     private const int TablesAtOnce = 16;
 
     /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
@@ -42,8 +45,8 @@ internal sealed class LeavingGate(
         }
 
         // The other members, with the disks and weights that they have last reported.
-        var settings = disks.WithReports(services.Layouts.Settings);
-        var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
+        var settings = diskMonitor.WithReports(services.Layouts.Settings);
+        var others = services.Gossip.MemberNames.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
         {
             return CheckDeadMember(node, others);
@@ -66,13 +69,13 @@ internal sealed class LeavingGate(
     /// </summary>
     private async Task<RemovalWait?> HandOffAsync(string node, CancellationToken cancellation)
     {
-        // Before each step, this gets the reason to report if the caller times out during it.
+        // The reason to report if the caller times out. Each step below updates it.
         var why = $"{node} does not respond";
         try
         {
             // It may have died a moment ago. If it were marked as leaving then, its removal would need an operator (see
             // the remarks above). So first check that it responds, by asking for its disk id, which needs no table.
-            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0)];
+            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, ReplicaRequest.NoTable)];
             var responses = await server.RequestAsync(node, probe, cancellation, PeerChannel.CopyReads);
             if (responses is null)
             {
@@ -103,7 +106,7 @@ internal sealed class LeavingGate(
 
         // Add the members that hold up moves, because they are silent or low on space.
         return new RemovalWait(
-            string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]),
+            string.Join("; ", [why, .. diskMonitor.Obstacles().Select(obstacle => obstacle.Why)]),
             IsFinal: false
         );
     }
@@ -118,7 +121,7 @@ internal sealed class LeavingGate(
     /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
     /// </summary>
     private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
-        services.Gossip.Members.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
+        services.Gossip.MemberNames.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
             ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
             : settings;
 
@@ -145,7 +148,7 @@ internal sealed class LeavingGate(
         // Half of the owners overlap every majority, and so still have each write that a majority acknowledged: 2 of 3,
         // 2 of 4, or 3 of 5. Only the disks that another member still has count.
         bool WouldKeepTooFew(ImmutableArray<Disk> owners) =>
-            Has(owners, node) && 2 * PartitionMover.ExistingDisks(owners, others).Count < owners.Length;
+            Has(owners, node) && 2 * PartitionMover.SurvivingDisks(owners, others).Count < owners.Length;
     }
 
     /// <summary>Describes why a leaving member still has rows that a placed table needs; null if it has none.</summary>

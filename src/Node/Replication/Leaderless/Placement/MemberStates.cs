@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// All that <see cref="PartitionMover"/> knows about the members at one moment. It decides by this alone, so a table
-/// that had no move to start needs no new plan while this and the table stay the same.
+/// A snapshot of the members for <see cref="PartitionMover"/>, which moves the partitions of tables between them: each
+/// member's disk, zone and weight, and whether it responds and has space. If a table had no move to start, the mover
+/// does not plan it again until the table changes, or a new snapshot differs (<see cref="IsSameAs"/>).
 /// </summary>
 internal sealed class MemberStates
 {

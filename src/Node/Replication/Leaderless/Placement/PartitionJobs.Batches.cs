@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// table that arrive together form a batch, which:
 /// <list type="number">
 /// <item>waits for one of the <c>_permits</c> that limit the concurrent jobs, and meanwhile accepts more fills;</item>
-/// <item>stores the table's layout, and leaves out the moves that have ended meanwhile;</item>
+/// <item>stores the table's layout (the owners of its partitions), and leaves out the moves that have ended
+/// meanwhile;</item>
 /// <item>for each source, sends one fence (the layout with the moves), and compares many partitions per page.</item>
 /// </list>
 /// Each fill's job in PartitionJobs.cs waits for its batch. If that has not filled its partition, as when it is too
@@ -118,7 +119,7 @@ internal sealed partial class PartitionJobs
         // none if a partition no longer has the listed version of its replica set.
         var remaining = moves.ConvertAll(move => (move.Fill.Partition, move.ReplicaSet.Version));
 
-        // These pages follow each other, so on a long link a second one is slower than separate jobs.
+        // These pages follow each other, so with a long round trip, a second one is slower than separate jobs.
         var maxPages = services.Peers.WindowTo(source.Node).IsLinkLong ? 1 : MaxPagesPerSource;
         for (var pages = 0; pages < maxPages && remaining.Count > 0; pages++)
         {

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Runs long jobs on a partition at another node's request: a fill, which fetches its rows for a move, or a repair,
-/// which compares its replicas for an operator. The other node polls by repeating its <see cref="Request"/>, which
-/// <c>ReplicaServer</c> passes to <see cref="Respond"/>. <see cref="ResultOf"/> then reads the response.
+/// Runs long jobs on a partition of a placed table, whose partitions are each stored by some members (owners). A fill
+/// fetches the partition's rows when it moves to this node. A repair compares its replicas for an operator. The node
+/// that wants the job polls by repeating its <see cref="Request"/>, which <c>ReplicaServer</c> passes to
+/// <see cref="Respond"/>. <see cref="ResultOf"/> then reads the response.
 /// </summary>
 /// <remarks>
 /// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
@@ -19,12 +20,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
 {
+    // The offsets in an encoded result, which starts with the count of compared rows.
+    private const int FetchedOffset = sizeof(long);
+    private const int SentOffset = FetchedOffset + sizeof(long);
+    private const int IsOneWayOffset = SentOffset + sizeof(long);
+
     private const int MaxConcurrentJobs = 4;
 
     /// <summary>
-    /// The limit for jobs with an owner behind a long link. They mostly wait, and the <see cref="PageWindow"/> limits
-    /// their memory. It is below the number of moves that the leader starts at once, so that the link still has work
-    /// while the leader commits the finished ones.
+    /// The limit for jobs with an owner that is a long round trip away. They mostly wait, and the
+    /// <see cref="PageWindow"/> limits their memory. It is below the number of moves that the leader starts at once, so
+    /// that the link still has work while the leader commits the finished ones.
     /// </summary>
     private const int MaxDistantJobs = MoveLimits.Maximum * 5 / 8;
 
@@ -58,20 +64,20 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     /// </summary>
     public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
-        // Two values are not sent. Only a finished job has a result. And the completeness (whether the other replica
-        // may lack writes) is unused for a placed table, whose layout says which disks have all rows.
+        // The result's other two fields are constant: only a finished job has a result, and the partitions of a placed
+        // table always report Complete.
         var bytes = response.Record.Span;
         return bytes.IsEmpty
             ? null
             : new ComparisonResult(
                 Rows: BitConverter.ToInt64(bytes),
-                Fetched: BitConverter.ToInt64(bytes[sizeof(long)..]),
-                Sent: BitConverter.ToInt64(bytes[(2 * sizeof(long))..]),
+                Fetched: BitConverter.ToInt64(bytes[FetchedOffset..]),
+                Sent: BitConverter.ToInt64(bytes[SentOffset..]),
                 IsFinished: true,
                 Completeness.Complete
             )
             {
-                IsOneWay = bytes[3 * sizeof(long)] == 1,
+                IsOneWay = bytes[IsOneWayOffset] == 1,
             };
     }
 
@@ -224,11 +230,10 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
 
     /// <summary>
     /// Whether the move that started in <paramref name="layoutVersion"/> is still running, and includes this node. A
-    /// replica set has the version of the last layout that changed its partition. Its local index is -1 if it does not
-    /// include this node.
+    /// replica set has the version of the last layout that changed its partition.
     /// </summary>
     private static bool IsStillMovingHere(ReplicaSet replicaSet, long layoutVersion) =>
-        replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
+        replicaSet.Version == layoutVersion && replicaSet.IncludesThisNode;
 
     /// <summary>
     /// Compares a partition with its other owners until all have the same rows; null if one does not respond.
@@ -290,7 +295,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
             var comparison = new ReplicaComparison(services, node, rateLimit)
             {
                 Disk = fenced.Disk,
-                SetVersion = replicaSet.Version,
+                ReplicaSetVersion = replicaSet.Version,
             };
             var result = await comparison.RunAsync(partition, stop);
             if (!result.IsFinished)

@@ -4,12 +4,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>Identifies a member's replica. A member that has lost its replica comes back with another id.</summary>
 /// <param name="Node">The member.</param>
-/// <param name="Id">The random id of its replica; 0 until the member has reported one.</param>
-internal readonly record struct Disk(string Node, ulong Id);
+/// <param name="Id">The random id of its replica, or <see cref="UnknownId"/>.</param>
+internal readonly record struct Disk(string Node, ulong Id)
+{
+    /// <summary>The placeholder for a member that has never reported its id. No replica has it.</summary>
+    public const ulong UnknownId = 0;
+}
 
 /// <summary>
-/// Which disks own one partition of a placed table. During a move it names both the current and the next owners, and
-/// requests need a quorum in each set.
+/// Which disks own (store) one partition of a placed table, whose rows are spread over the members. During a move it
+/// names both the current and the next owners, and requests need a quorum in each set.
 /// </summary>
 /// <remarks>
 /// For example, a partition moves from {A, B, C} to {A, B, D}. Meanwhile a majority request needs two of A, B and C,
@@ -48,7 +52,7 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     /// The smallest number of owners that overlaps every majority, and so has every write that a majority acknowledged:
     /// 2 of 3, 2 of 4, or 3 of 5. With fewer owners left, a move could lose such a write.
     /// </summary>
-    public int MinOverlap => (Owners.Length + 1) / 2;
+    public int MinSurvivingOwners => (Owners.Length + 1) / 2;
 
     /// <summary>
     /// Whether this layout may follow <paramref name="before"/>, in a table's layout that gets the version

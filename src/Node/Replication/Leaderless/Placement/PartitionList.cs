@@ -6,9 +6,11 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Encodes and serves <see cref="ReplicaRequestKind.List"/>, which reads a key range across several partitions of one
-/// replica, in key order. The storage keys in the response start with the table's id instead of a partition's, as in a
-/// table that all voters store. So range reads and backups treat both kinds of tables alike.
+/// Encodes and serves <see cref="ReplicaRequestKind.List"/>, which <see cref="PlacedPage"/> sends for a range read of a
+/// placed table. Such a table spreads its keys over partitions by their hash, so a replica reads the range in each
+/// requested partition, and merges the rows in key order. The storage keys in the response start with the table's id
+/// instead of a partition's, as in a table that all voters store. So range reads and backups treat both kinds of tables
+/// alike.
 /// </summary>
 /// <remarks>
 /// A storage key is an id followed by the row's key. <see cref="Partitions.WithPartition"/> replaces that id: with a

@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Finishes the moves of partitions, on the leader. A moving partition's layout names the disks that own it now
 /// (<c>Owners</c>) and after the move (<c>Next</c>). Each new owner is asked to fill the partition, that is, to fetch
 /// its rows from the current owners (<see cref="PartitionJobs"/>). The move is then completed, or cancelled if it can't
-/// finish. <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members for their disk ids and free space.
+/// finish. <c>diskMonitor</c> is the <see cref="DiskMonitor"/>, which polls the members for their disk ids and free
+/// space.
 /// </content>
 internal sealed partial class PartitionMover
 {
@@ -73,7 +74,7 @@ internal sealed partial class PartitionMover
         var overflowing = cancelled.SelectMany(NewOwnersOf).Where(disk => members.Of(disk).IsLow);
         foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
         {
-            disks.MoveLimits.ReportOverflow(disk, moves);
+            diskMonitor.MoveLimits.ReportOverflow(disk, moves);
         }
     }
 
@@ -126,11 +127,11 @@ internal sealed partial class PartitionMover
     /// <summary>Whether a move must be cancelled, or not started.</summary>
     private static bool CannotFinish(PartitionLayout move, MemberStates members)
     {
-        // The candidates are all members, also those that are down. The sources are the current owners whose disks one
-        // of them still has. It takes MinOverlap sources to overlap every majority: 2 of 3, or 2 of 4. With fewer, an
-        // acknowledged write may be on none, which only an operator may accept.
-        var sources = ExistingDisks(move.Owners, members.Candidates);
-        if (sources.Count < move.MinOverlap)
+        // The sources are the current owners whose disks a member still has, even one that is down. Half of the owners
+        // must be left: 2 of 3, or 2 of 4. With fewer, a write that a majority acknowledged may be on none of them, and
+        // only an operator may accept that loss.
+        var sources = SurvivingDisks(move.Owners, members.Candidates);
+        if (sources.Count < move.MinSurvivingOwners)
         {
             return true;
         }
@@ -157,11 +158,12 @@ internal sealed partial class PartitionMover
     /// </summary>
     private static ulong SourcesOf(PartitionLayout layout, MemberStates members)
     {
-        var sources = ExistingDisks(layout.Owners, members.Candidates);
+        var sources = SurvivingDisks(layout.Owners, members.Candidates);
 #if CHAOS
         sources =
             StateMachine.Mutant.Is(StateMachine.PlacementMutants.FillFromOne) ? sources[..1]
-            : StateMachine.Mutant.Is(StateMachine.PlacementMutants.SkipSilentSource) ? sources[..layout.MinOverlap]
+            : StateMachine.Mutant.Is(StateMachine.PlacementMutants.SkipSilentSource)
+                ? sources[..layout.MinSurvivingOwners]
             : sources;
 #endif
         return sources.Aggregate(0ul, (set, disk) => set | (1ul << layout.Owners.IndexOf(disk)));

@@ -34,16 +34,16 @@ internal sealed partial class PartitionMover
         // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
-        // If all running moves end in this one commit, and fill a batch (Maximum), the partitions are small. Commits
-        // then take most of the time, so the next batch is larger.
+        // If a full batch of moves has finished within one commit, and none is left, the partitions are small. Commits
+        // then take most of the time, so the next batch may be larger.
         var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(current, layouts) >= MoveLimits.Maximum;
 
-        // The numbers of the partitions to move. Those with the fewest surviving disks come first. A disk survives
-        // (ExistingDisks) as long as one of the members (Candidates) still has it.
+        // The numbers of the partitions to move. Those with the fewest surviving disks come first. A disk survives as
+        // long as a member still has it.
         var misplaced = Enumerable
             .Range(0, layouts.Length)
             .Where(number => !WasMoving(number) && !HasPlannedOwners(number))
-            .OrderBy(number => ExistingDisks(layouts[number].Owners, members.Candidates).Count)
+            .OrderBy(number => SurvivingDisks(layouts[number].Owners, members.Candidates).Count)
             .ToList();
         var started = 0;
         foreach (var number in misplaced.Where(HasCompletePlan))
@@ -81,7 +81,10 @@ internal sealed partial class PartitionMover
         bool HasCompletePlan(int number) => plan[number].Length == planner.Replicas && planner.Replicas > 0;
     }
 
-    /// <summary>Counts the completed moves. Completing reuses the array <c>Next</c>, so references are equal.</summary>
+    /// <summary>
+    /// Counts the partitions whose owners are now the next owners of the committed layout. Completing a move reuses
+    /// that array, so comparing the references is enough.
+    /// </summary>
     private static int CountCompletedMoves(TableLayout committed, PartitionLayout[] layouts) =>
         committed.Partitions.Where((before, number) => layouts[number].Owners == before.Next).Count();
 
@@ -110,7 +113,7 @@ internal sealed partial class PartitionMover
             return false;
         }
 
-        var survivingOwners = ExistingDisks(move.Owners, members.Candidates);
+        var survivingOwners = SurvivingDisks(move.Owners, members.Candidates);
         return survivingOwners.Concat(move.Fetchers).All(disk => members.Of(disk).IsResponding);
     }
 

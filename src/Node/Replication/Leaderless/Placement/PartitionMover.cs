@@ -12,22 +12,23 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// next owners alone. All progress is in the Raft log, so a new leader continues from there.
 /// </summary>
 /// <remarks>
-/// A layout says which disks own each partition of a table. This file has the loop that commits layouts.
-/// PartitionMover.Starting.cs chooses the moves to start, and PartitionMover.Finishing.cs drives, completes and cancels
-/// them. For example, a partition's layout goes from {A, B, C} to "{A, B, C}, next {A, B, D}", and then to {A, B, D}.
-/// The loop runs in rounds. A round skips the tables that are at rest: no move is running, and none can start.
+/// A placed table is split into partitions, and its layout says which members' disks own (store) each. This file has
+/// the loop that commits layouts. PartitionMover.Starting.cs chooses the moves to start, and
+/// PartitionMover.Finishing.cs drives, completes and cancels them. For example, a partition's layout goes from {A, B,
+/// C} to "{A, B, C}, next {A, B, D}", and then to {A, B, D}. The loop runs in rounds. A round skips the tables that are
+/// at rest: no move is running, and none can start.
 /// </remarks>
 /// <param name="services">
 /// The shared services. <c>Layouts</c> caches the newest layouts, and <c>Layouts.Rows</c> reads and writes those in
 /// the Raft log.
 /// </param>
 /// <param name="server">Sends requests to any replica.</param>
-/// <param name="disks">Polls the members for their disk ids and free space.</param>
+/// <param name="diskMonitor">Polls the members for their disk ids and free space.</param>
 /// <param name="logger">Where the moves are logged.</param>
 internal sealed partial class PartitionMover(
     LeaderlessServices services,
     ReplicaServer server,
-    DiskMonitor disks,
+    DiskMonitor diskMonitor,
     ILogger logger
 )
 {
@@ -50,12 +51,17 @@ internal sealed partial class PartitionMover(
 
     /// <summary>
     /// For each table, the input of the last round that found no move to start or to end: the version of its layout,
-    /// the revision of its definition, and the members. It is not planned again until one of them changes. A round
-    /// whose moves are paused is stored too. The members include the settings, so resuming counts as a change.
+    /// the revision of its definition, and the members with the placement settings. Planning is expensive, so the table
+    /// is not planned again until one of these changes, as when an operator resumes paused moves.
     /// </summary>
-    private readonly ConcurrentDictionary<long, (long Version, long Definition, MemberStates Members)> _idlePlans = [];
+    private readonly ConcurrentDictionary<
+        long,
+        (long Version, long Definition, MemberStates Members)
+    > _lastIdleInputs = [];
 
-    /// <summary>The input of the last round that found all tables at rest. It makes rounds skip the tables.</summary>
+    /// <summary>
+    /// The same shortcut for all tables together: the input of the last round, if that found all of them at rest.
+    /// </summary>
     private (JobInputs Inputs, MemberStates Members)? _allAtRestWith;
 
     /// <summary>Runs until no table needs another round, or this node is no longer the leader.</summary>
@@ -85,7 +91,7 @@ internal sealed partial class PartitionMover(
         }
 
         var inputs = services.ReadJobInputs();
-        var members = new MemberStates(services.Layouts.Settings, disks);
+        var members = new MemberStates(services.Layouts.Settings, diskMonitor);
         var isStillAtRest = _allAtRestWith is { } last && last.Inputs == inputs && last.Members.IsSameAs(members);
         if (isStillAtRest)
         {
@@ -118,7 +124,7 @@ internal sealed partial class PartitionMover(
     private async Task<bool> RecordDisksAsync(CancellationToken stop)
     {
         await PollMembersAsync(stop);
-        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(disks.WithReports, stop);
+        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(diskMonitor.WithReports, stop);
 
         // A null proposal means that the log already has these disks.
         return proposal is null or Proposal.Done;
@@ -126,9 +132,9 @@ internal sealed partial class PartitionMover(
 
     private void ForgetTablesExcept(Dictionary<long, Table> existing)
     {
-        foreach (var gone in _idlePlans.Keys.Union(_committedAt.Keys).Where(table => !existing.ContainsKey(table)))
+        foreach (var gone in _lastIdleInputs.Keys.Union(_committedAt.Keys).Where(table => !existing.ContainsKey(table)))
         {
-            _idlePlans.TryRemove(gone, out _);
+            _lastIdleInputs.TryRemove(gone, out _);
             _committedAt.TryRemove(gone, out _);
         }
     }
@@ -151,7 +157,7 @@ internal sealed partial class PartitionMover(
 
     /// <summary>Polls the members if that is due. It waits only briefly: a slow one's response counts later.</summary>
     private async Task PollMembersAsync(CancellationToken stop) =>
-        await disks
+        await diskMonitor
             .RefreshAsync()
             .WaitAsync(_pause, services.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -164,7 +170,7 @@ internal sealed partial class PartitionMover(
 
     /// <summary>Whether a round with the same layout, definition and members has found no move to start.</summary>
     private bool HasNothingToStart(Table table, TableLayout current, MemberStates members) =>
-        _idlePlans.TryGetValue(table.Created, out var last)
+        _lastIdleInputs.TryGetValue(table.Created, out var last)
         && (last.Version, last.Definition) == (current.Version, table.Revision)
         && last.Members.IsSameAs(members);
 
@@ -188,10 +194,10 @@ internal sealed partial class PartitionMover(
 
         // A recovery starts the next epoch with only one member. Moves then wait until an operator resumes them,
         // because the other members may still rejoin with their rows.
-        var members = new MemberStates(settings, disks);
+        var members = new MemberStates(settings, diskMonitor);
         if (settings.AwaitsResume(current, services.Options.Epoch))
         {
-            _idlePlans[table.Created] = (current.Version, table.Revision, members);
+            _lastIdleInputs[table.Created] = (current.Version, table.Revision, members);
             return false;
         }
 
@@ -210,7 +216,7 @@ internal sealed partial class PartitionMover(
         if (ended + started == 0)
         {
             // There is nothing to commit. Keep polling while new owners are still fetching rows.
-            _idlePlans[table.Created] = (current.Version, table.Revision, members);
+            _lastIdleInputs[table.Created] = (current.Version, table.Revision, members);
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
@@ -241,10 +247,10 @@ internal sealed partial class PartitionMover(
 
     /// <summary>
     /// Those of the given disks that still exist. A disk is gone if its member was removed, or now has one with another
-    /// id. The id 0 is a placeholder for a member that has never reported a disk, and does not count.
+    /// id. The placeholder for a member that has never reported a disk does not count.
     /// </summary>
-    public static List<Disk> ExistingDisks(ImmutableArray<Disk> disks, List<Candidate> members) =>
-        [.. disks.Where(disk => disk.Id != 0 && members.Exists(member => member.Disk == disk))];
+    public static List<Disk> SurvivingDisks(ImmutableArray<Disk> disks, List<Candidate> members) =>
+        [.. disks.Where(disk => disk.Id != Disk.UnknownId && members.Exists(member => member.Disk == disk))];
 
     [LoggerMessage(1914, LogLevel.Information, "moves partitions of {Table}: {Begun} begin, {Ended} end")]
     private static partial void LogMoves(ILogger logger, string table, int begun, int ended);

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Reads one page of a key range of a placed table. The rows of a range are spread over all partitions. So it picks a
+/// Reads one page of a key range of a placed table. Such a table spreads its keys over partitions by their hash, and
+/// each partition is stored by some members, its owners. Any partition may have rows of the range. So this picks a
 /// quorum of owners for each partition, and sends each node one request for all of its partitions. The caller merges
 /// the nodes' <see cref="Pages"/>.
 /// </summary>

@@ -21,7 +21,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
 
     /// <summary>
     /// Counts a member's rows of a table, page by page; null if it does not respond. Rows of partitions that it does
-    /// not own are counted separately, as hinted rows.
+    /// not own are counted separately, as hinted rows: it keeps them only until it has delivered them to the owners.
     /// </summary>
     public async Task<ReplicaStatistics?> CountAsync(string node, Table table, CancellationToken stop)
     {
@@ -90,13 +90,13 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
 
     /// <summary>
     /// The ids of a node's disks among a partition's owners. They differ from the id with which it responds if it has
-    /// lost its disk. During the move that refills its new disk, there are two. An id of 0, which the member has not
-    /// reported yet, is left out.
+    /// lost its disk. During the move that refills its new disk, there are two. The placeholder for an id that was
+    /// never reported is left out.
     /// </summary>
     private List<ulong> DisksInLayout(string node, long partition)
     {
         var replicaSet = services.ReplicasOf(partition);
-        return [.. replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0)];
+        return [.. replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != Disk.UnknownId)];
     }
 
     /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>

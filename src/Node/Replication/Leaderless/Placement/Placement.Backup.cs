@@ -5,8 +5,10 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// <c>raftctl backup load</c>. A restore may leave the rows of placed tables out. Such a table rejects requests until
-/// they are loaded from the same backup, whose time its layout names (<see cref="TableLayout.AwaitedBackup"/>).
+/// <c>raftctl backup load</c>. A placed table is spread over the members, so its rows may not fit on the single node of
+/// a restore, which can leave them out. Such a table rejects requests until they are loaded from the same backup, whose
+/// time is stored in the table's layout (<see cref="TableLayout.AwaitedBackup"/>). The command sends the rows in
+/// batches, and each goes through <c>RejectBackup</c> and then <c>LoadAsync</c>.
 /// </content>
 internal sealed partial class Placement
 {
@@ -20,12 +22,12 @@ internal sealed partial class Placement
     /// </param>
     public string? RejectBackup(IReadOnlyList<StoredReplicaRow> rows)
     {
-        // A table's id is the revision that created it. AwaitedBackup is 0 for a table that waits for no backup.
+        // A table's id is the revision that created it. All waiting tables wait for the same backup.
         var awaitedTicks = services
-            .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
-            .FirstOrDefault(ticks => ticks != 0);
+            .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? TableLayout.NoBackup)
+            .FirstOrDefault(ticks => ticks != TableLayout.NoBackup);
         var isOtherBackup =
-            awaitedTicks != 0
+            awaitedTicks != TableLayout.NoBackup
             && rows.Any(row => IsHeader(row) && !row.Record.SequenceEqual(BitConverter.GetBytes(awaitedTicks)));
         return isOtherBackup
             ? "this is not the last file that the restore was given: that one was made at "
@@ -54,7 +56,11 @@ internal sealed partial class Placement
 
         foreach (var table in awaitedRows.Where(IsEndMarker).Select(TableOf))
         {
-            var hasEndedWait = await ChangeLayoutAsync(table, (layout, _) => layout with { AwaitedBackup = 0 }, stop);
+            var hasEndedWait = await ChangeLayoutAsync(
+                table,
+                (layout, _) => layout with { AwaitedBackup = TableLayout.NoBackup },
+                stop
+            );
             if (!hasEndedWait)
             {
                 return null;

@@ -4,10 +4,11 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class runs the operations on placed tables. This part is <c>--accept-loss</c>: an operator lets a table continue
-/// without disks that are gone. A table's id is <c>table.Created</c>, the revision that created it. A partition's
-/// <c>Owners</c> store it now, and its <c>Next</c> owners after a move. <c>admin</c> probes given disks, <c>disks</c>
-/// polls all members for the disks that they have now, and <c>Settings</c> has their zones and weights.
+/// The class runs the operations on placed tables, whose layouts say which disks store each of their partitions. This
+/// part is <c>--accept-loss</c>: an operator lets a table continue without disks that are gone. A table's id is
+/// <c>table.Created</c>, the revision that created it. A partition's <c>Owners</c> store it now, and its <c>Next</c>
+/// owners after a move. <c>admin</c> probes given disks, <c>diskMonitor</c> polls all members for the disks that they
+/// have now, and <c>Settings</c> has their zones and weights.
 /// </content>
 internal sealed partial class Placement
 {
@@ -22,9 +23,9 @@ internal sealed partial class Placement
     /// <returns>Whether that is committed; false if no member responds, or this node no longer leads.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
-        // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So for
-        // a while, a delete under the rule "newest" leaves a tombstone even if it finds no row. The probes below carry
-        // that gossip state to the replicas before the table takes writes again. The lost disks are not known yet.
+        // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So tell
+        // the replicas to leave a tombstone even for a delete that finds no row. The probes below carry that notice to
+        // them before the table accepts writes again. Which disks are lost is not known yet.
         services.Gossip.ExpectReturningRows(losses: []);
 
         // Find the disks in the table's layout that still respond.
@@ -85,9 +86,9 @@ internal sealed partial class Placement
     /// <summary>Polls all members now, and returns those that respond, with the disks that they report.</summary>
     private async Task<List<Candidate>> FindRespondingMembersAsync(CancellationToken stop)
     {
-        await disks.RefreshAsync(isUrgent: true).WaitAsync(stop);
-        var members = disks.Candidates(disks.WithReports(Settings));
-        return members.FindAll(member => disks.IsResponding(member.Disk));
+        await diskMonitor.RefreshAsync(isUrgent: true).WaitAsync(stop);
+        var members = diskMonitor.Candidates(diskMonitor.WithReports(Settings));
+        return members.FindAll(member => diskMonitor.IsResponding(member.Disk));
     }
 
     /// <summary>Whether no more than half of a partition's owners respond: 1 of 3, or 2 of 4.</summary>
@@ -95,8 +96,8 @@ internal sealed partial class Placement
         layout.Owners.Count(respondingDisks.Contains) <= layout.Owners.Length / 2;
 
     /// <summary>
-    /// One loss for each node that has an unresponsive disk in a partition without a majority.
-    /// <paramref name="version"/> is that of the first layout without those disks.
+    /// One record of a loss, which gossip will spread, for each node that has an unresponsive disk in a partition
+    /// without a majority. <paramref name="version"/> is that of the first layout without those disks.
     /// </summary>
     private List<AcceptedLoss> ListLosses(Table table, TableLayout current, HashSet<Disk> respondingDisks, long version)
     {

@@ -4,9 +4,11 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Places a new table, and changes the settings from which <see cref="PartitionMover"/> plans moves: the members' zones
-/// and weights (their relative shares of the partitions), and the pause. <c>Settings</c> are those in the Raft log, and
-/// <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members and remembers what they have reported.
+/// A placed table is split into partitions, and its layout lists the members' disks that own each. This part builds the
+/// first layout of a new table, and changes the settings from which <see cref="PartitionMover"/> plans moves: the
+/// members' zones and weights (their relative shares of the partitions), and the pause. <c>Settings</c> are those in
+/// the Raft log, and <c>diskMonitor</c> is the <see cref="DiskMonitor"/>, which polls the members and remembers what
+/// they have reported.
 /// </content>
 internal sealed partial class Placement
 {
@@ -18,7 +20,7 @@ internal sealed partial class Placement
     /// disks. It waits only briefly for a silent one, and then returns without an error.
     /// </summary>
     public async Task PollMembersAsync(TimeSpan timeout, CancellationToken stop) =>
-        await disks
+        await diskMonitor
             .RefreshAsync(isUrgent: true)
             .WaitAsync(timeout < _timeoutForAll ? timeout : _timeoutForAll, services.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -30,7 +32,7 @@ internal sealed partial class Placement
     /// <returns>Null when some partition could not reach a majority, because too few members have responded.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
-        var members = disks.Candidates(disks.WithReports(Settings));
+        var members = diskMonitor.Candidates(diskMonitor.WithReports(Settings));
         var noOwners = Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions);
         var plan = new Planner(members, n, table).Plan(noOwners);
         if (Array.Exists(plan, owners => owners.Length < n))
@@ -42,9 +44,10 @@ internal sealed partial class Placement
 
         return Array.TrueForAll(plan, HasMajorityOfKnownDisks) ? TableLayout.First(services.Options.Epoch, plan) : null;
 
-        // A member that has never responded has the disk id 0. Its responses will not match that id, so it counts for
-        // no quorum until a move has corrected the layout. With n = 3, two owners must be known.
-        bool HasMajorityOfKnownDisks(ImmutableArray<Disk> owners) => owners.Count(disk => disk.Id != 0) > n / 2;
+        // A member that has never responded has a placeholder as its disk id. Its responses will not match that id, so
+        // it counts for no quorum until a move has corrected the layout. With n = 3, two owners must be known.
+        bool HasMajorityOfKnownDisks(ImmutableArray<Disk> owners) =>
+            owners.Count(disk => disk.Id != Disk.UnknownId) > n / 2;
     }
 
     /// <summary>Why a member can't be given this weight; null if it can.</summary>
@@ -56,7 +59,9 @@ internal sealed partial class Placement
             return null;
         }
 
-        var others = services.Gossip.Members.Count(other => other != node && Settings.CandidateOf(other).Weight > 0);
+        var others = services.Gossip.MemberNames.Count(other =>
+            other != node && Settings.CandidateOf(other).Weight > 0
+        );
         return services.Tables.Placed.FirstOrDefault(table => table.Definition.Leaderless!.N > others) is { } table
             ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a "
                 + "weight: add a member or lower n first"
@@ -95,7 +100,7 @@ internal sealed partial class Placement
         if (!isPaused)
         {
             // The operator may have freed space, so the disks that were found full get moves again.
-            disks.MoveLimits.Reset();
+            diskMonitor.MoveLimits.Reset();
         }
 
         return services.Layouts.Rows.ChangeSettingsAsync(

@@ -12,11 +12,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Placement.Loss.cs accepts the loss of disks, and Placement.Backup.cs loads the rows of a backup.
 /// A table's id is <c>table.Created</c>, the revision that created it. A dropped table has no layout. An owner is a
 /// disk: a member's name with the id of its replica, so a member that has lost its data is no longer that owner.
-/// <c>disks</c> polls the members for those ids, their free space, and their weights (shares of the partitions).
+/// <c>diskMonitor</c> polls the members for those ids, their free space, and their weights (shares of the partitions).
 /// </remarks>
 internal sealed partial class Placement(
     LeaderlessServices services,
-    DiskMonitor disks,
+    DiskMonitor diskMonitor,
     PlacedTableAdmin admin,
     Quorums quorums
 )
@@ -35,8 +35,8 @@ internal sealed partial class Placement(
     {
         get
         {
-            var reported = disks.WithReports(services.Layouts.Settings);
-            return disks.Candidates(reported).Count(member => member.Weight > 0);
+            var reported = diskMonitor.WithReports(services.Layouts.Settings);
+            return diskMonitor.Candidates(reported).Count(member => member.Weight > 0);
         }
     }
 
@@ -50,7 +50,7 @@ internal sealed partial class Placement(
                 table,
                 layout,
                 SettingsWithDisksOf(layout.Partitions),
-                services.Gossip.Members,
+                services.Gossip.MemberNames,
                 services.Options.Epoch
             )
             : null;
@@ -69,15 +69,15 @@ internal sealed partial class Placement(
 
         // Poll the members. An obstacle is one that is silent or has a low disk. If one is known already, the last
         // responses are used, so that the report does not wait for a silent member again.
-        var refreshing = disks.RefreshAsync();
-        if (disks.Obstacles() is [])
+        var refreshing = diskMonitor.RefreshAsync();
+        if (diskMonitor.Obstacles() is [])
         {
             await refreshing
                 .WaitAsync(DiskMonitor.ResponseTimeout + _pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        var obstacles = disks.Obstacles();
+        var obstacles = diskMonitor.Obstacles();
         return report with
         {
             Warnings = [.. report.Warnings, .. obstacles.Select(obstacle => obstacle.Why)],
@@ -114,7 +114,7 @@ internal sealed partial class Placement(
         var settings = SettingsWithDisksOf(all);
 
         // Each member with its present disk.
-        var members = services.Gossip.Members.Select(settings.CandidateOf).ToList();
+        var members = services.Gossip.MemberNames.Select(settings.CandidateOf).ToList();
         return (
             Owned: all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
             Moving: all.Count(layout => layout.IsMoving),
@@ -122,7 +122,7 @@ internal sealed partial class Placement(
         );
 
         bool HasLostOwner(PartitionLayout layout) =>
-            PartitionMover.ExistingDisks(layout.Owners, members).Count < layout.Owners.Length;
+            PartitionMover.SurvivingDisks(layout.Owners, members).Count < layout.Owners.Length;
     }
 
     /// <summary>
@@ -134,8 +134,9 @@ internal sealed partial class Placement(
         var localDisk = services.Layouts.LocalDisk;
         return services.Layouts.OwnersOf(table.Created).Any(IsFormerLocalDisk);
 
-        // The id 0 means that the node had not reported a disk yet, so nothing was lost.
-        bool IsFormerLocalDisk(Disk disk) => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0;
+        // If the node had not reported a disk yet, nothing was lost.
+        bool IsFormerLocalDisk(Disk disk) =>
+            disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != Disk.UnknownId;
     }
 
     /// <summary>The greatest number of owners that a partition has or is about to have; 0 after a drop.</summary>
@@ -163,16 +164,16 @@ internal sealed partial class Placement(
 
     /// <summary>
     /// Finds a responding owner to which a write of a row can be forwarded. A node that is no owner could write the row
-    /// itself. But it needs a new origin (writer id) each time that it has delivered and removed such rows, and every
-    /// origin stays in the row's version vector. An owner keeps using one origin.
+    /// itself. But it would keep a copy only until the owners have it, and needs a new writer id after each such
+    /// removal. Every writer id stays in the row's version vector, which would grow. An owner keeps using one id.
     /// </summary>
     /// <returns>Null when this node is an owner, or none responds.</returns>
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
 
-        // Continue only if this node is no owner (LocalIndex is -1), and there are owners: a dropped table has none.
-        if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } owners)
+        // Continue only if this node is no owner, and there are owners: a dropped table has none.
+        if (services.ReplicasOf(partition) is not { IncludesThisNode: false, Nodes.IsEmpty: false } owners)
         {
             return null;
         }
@@ -206,7 +207,7 @@ internal sealed partial class Placement(
 
     /// <summary>Whether partitions are moving or waiting to move, or a member's removal is in progress.</summary>
     private bool IsAnythingPending(PlacementReport report) =>
-        !report.IsSettled || services.Gossip.Members.Any(node => Settings.Of(node).IsLeaving);
+        !report.IsSettled || services.Gossip.MemberNames.Any(node => Settings.Of(node).IsLeaving);
 
     /// <summary>
     /// Commits a change of a table's layout, and retries after concurrent changes. <paramref name="change"/> gets the

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record MemberShare(Candidate Member, int Partitions, int Incoming);
 
 /// <summary>
-/// The placement of one table for operators: which members own how many partitions, what is moving, and what is wrong.
+/// What <c>raftctl table placement</c> shows of a table whose partitions are spread over the members: which members own
+/// how many partitions, what is moving, and what is wrong.
 /// </summary>
 /// <param name="Layout">Its layout: which disks own each partition.</param>
 /// <param name="Members">The members' shares.</param>
@@ -104,13 +105,14 @@ internal sealed record PlacementReport(
         };
 
         bool HasLostOwner(PartitionLayout partition) =>
-            PartitionMover.ExistingDisks(partition.Owners, members).Count < partition.Owners.Length;
+            PartitionMover.SurvivingDisks(partition.Owners, members).Count < partition.Owners.Length;
     }
 
     /// <summary>
-    /// A partition waits for a move if the plan has other owners for it. It also waits if an owner has the placeholder
-    /// id 0, because that member had never reported a disk. Only a move can give it its real id.
+    /// A partition waits for a move if the plan has other owners for it. It also waits if an owner has a placeholder as
+    /// its disk id, because that member had never reported a disk. Only a move can give it its real id.
     /// </summary>
     private static bool WaitsForMove(PartitionLayout layout, ImmutableArray<Disk> planned) =>
-        !layout.IsMoving && (!planned.ToHashSet().SetEquals(layout.Owners) || layout.Owners.Any(disk => disk.Id == 0));
+        !layout.IsMoving
+        && (!planned.ToHashSet().SetEquals(layout.Owners) || layout.Owners.Any(disk => disk.Id == Disk.UnknownId));
 }

@@ -26,7 +26,10 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
     public bool IsFull { get; init; }
 }
 
-/// <summary>The settings that apply to all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
+/// <summary>
+/// The settings from which the leader assigns the partitions of all placed tables to members: the row <c>$members</c>
+/// of <c>$placement</c>.
+/// </summary>
 /// <param name="Members">The members that the leader knows, by name.</param>
 /// <param name="IsPaused">Whether an operator has paused the moves.</param>
 /// <param name="ResumedIn">
@@ -65,7 +68,7 @@ internal sealed record PlacementSettings(
         layouts
             .SelectMany(layout => layout.Owners)
             .Distinct()
-            .Where(disk => Of(disk.Node).Disk == 0)
+            .Where(disk => Of(disk.Node).Disk == Disk.UnknownId)
             .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
 
     /// <summary>

@@ -33,10 +33,10 @@ internal static class PlacementWarnings
                 + "and then run 'raftctl placement resume'";
         }
 
-        // ExistingDisks are the owners whose disks a member still has. MinOverlap is half of the owners, rounded up: 2
-        // of 3. With fewer left, a write that a majority acknowledged may be on none of them.
+        // SurvivingDisks are the owners whose disks a member still has. MinSurvivingOwners is half of the owners,
+        // rounded up: 2 of 3. With fewer left, a write that a majority acknowledged may be on none of them.
         var lost = layout.Partitions.Count(one =>
-            PartitionMover.ExistingDisks(one.Owners, members).Count < one.MinOverlap
+            PartitionMover.SurvivingDisks(one.Owners, members).Count < one.MinSurvivingOwners
         );
         if (lost > 0)
         {
@@ -58,9 +58,9 @@ internal static class PlacementWarnings
                 + "so a row has that many replicas";
         }
 
-        // The disk id 0 means that the member has never responded. If there is no such member, Find returns a default
-        // struct, whose name is null.
-        var silentNode = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
+        // Find a member that has never reported its disk. If there is none, Find returns a default struct, whose name
+        // is null.
+        var silentNode = members.Find(member => member is { Disk.Id: Disk.UnknownId, Weight: > 0 }).Disk.Node;
         if (waiting > 0 && silentNode is not null)
         {
             yield return $"{silentNode} has not responded to the leader yet, so its share waits";

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Implements sloppy quorums for placed tables. While owners of a partition are unreachable, other members (stand-ins)
-/// store its rows and serve them. <c>Quorums</c> turns to them after it has tried the owners, and
-/// <see cref="HintedRowDelivery"/> later delivers those rows to the owners.
+/// Implements sloppy quorums, as in Dynamo, for placed tables, whose partitions are each stored by some members (the
+/// owners). While owners are unreachable, and the request allows it, other members (stand-ins) store its rows and serve
+/// them. <c>Quorums</c> turns to them after it has tried the owners, and <see cref="HintedRowDelivery"/> later delivers
+/// those rows to the owners.
 /// </summary>
 internal sealed class StandIns(LeaderlessServices services)
 {
@@ -22,7 +23,7 @@ internal sealed class StandIns(LeaderlessServices services)
     {
         var settings = services.Layouts.Settings;
         return services
-            .Gossip.Members.Where(node => !replicaSet.Nodes.Contains(node) && settings.CandidateOf(node).Weight > 0)
+            .Gossip.MemberNames.Where(node => !replicaSet.Nodes.Contains(node) && settings.CandidateOf(node).Weight > 0)
             .OrderBy(node => Planner.Rank(partition, node));
     }
 
@@ -95,7 +96,7 @@ internal sealed class StandIns(LeaderlessServices services)
 
         // This node comes last, unless it is on that list already. As an owner it can't stand in, because its disk
         // would count twice.
-        var isOwner = replicaSet.LocalIndex >= 0;
+        var isOwner = replicaSet.IncludesThisNode;
         var candidates = new Queue<string>(isOwner ? others : others.Union([services.Options.Node]));
         var pending = new List<Task<bool>>();
         var acknowledged = 0;

@@ -4,8 +4,9 @@ using System.Text;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The layouts of all partitions of a placed table: which disks own each. Nodes exchange only committed ones, and the
-/// highest version wins.
+/// The layout of a placed table: a table without a leader that is split into partitions, each of which is stored on
+/// only some members. It says which disks own each partition. Nodes exchange only committed ones, and the highest
+/// version wins.
 /// </summary>
 /// <param name="Version">
 /// Rises with each change. Its upper bits are the cluster's epoch, which a recovery raises, and its lower bits a count.
@@ -13,15 +14,18 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Partitions">The layouts, by the partitions' numbers.</param>
 internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout> Partitions)
 {
+    /// <summary>The <see cref="AwaitedBackup"/> of a table that has its rows.</summary>
+    public const long NoBackup = 0;
+
     private const byte Format = 1;
     private const int CountBits = 40;
 
     /// <summary>
     /// Whether the cluster was restored without this table's rows, and they are not loaded from the backup yet.
     /// </summary>
-    public bool IsLoading => AwaitedBackup != 0;
+    public bool IsLoading => AwaitedBackup != NoBackup;
 
-    /// <summary>When the backup with those rows was made, in ticks (UTC); 0 when none is awaited.</summary>
+    /// <summary>When the backup with those rows was made, in ticks (UTC), or <see cref="NoBackup"/>.</summary>
     public long AwaitedBackup { get; init; }
 
     /// <summary>

@@ -5,9 +5,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Builds a row's new record in a table that keeps concurrent versions, for <c>VersionedWrite</c> after the read phase.
-/// It decides which of the existing versions stay next to a new one. Besides those that the writer has read, it drops
-/// those that have expired or have the same value. Such versions would pile up when a client rewrites a row
-/// periodically without reading it.
+/// It decides which of the existing versions stay next to a new one. The new version replaces those that its client has
+/// read, which the client names by a context token. It also drops those that have expired or have the same value. Such
+/// versions would pile up when a client rewrites a row periodically without reading it.
 /// </summary>
 /// <remarks>
 /// For example, a row has the versions "a", "b" and "c", and a client that has read only "a" puts "c". The new version
@@ -72,8 +72,8 @@ internal static class ConcurrentVersions
     {
         // If this node wrote the version, the same clock has set its expiry, so it does not matter whether it is fast.
         // Any other version must have expired by more than the allowed clock skew: with a skew of 1 s, one that expires
-        // at 12:00:00 is dropped from 12:00:01 on. A node without a majority keeps it even then, because it is cut off
-        // from the cluster's clock, and its own may be off by more.
+        // at 12:00:00 is dropped from 12:00:01 on. Clocks are only known to be that close on a node that reaches a
+        // majority, so any other node keeps it even then.
         var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
         return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
     }

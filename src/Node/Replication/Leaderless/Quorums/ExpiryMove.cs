@@ -16,7 +16,8 @@ internal static class ExpiryMove
     /// <param name="now">The time at which the row was found live, in microseconds since 1970.</param>
     public static byte[] BuildRecord(ConflictRule rule, RowVersions row, long ttlMs, ReplicaClock clock, long now)
     {
-        // A row whose columns merge concurrent writes keeps an expiry in the head (the metadata) of each such write.
+        // In a table that merges concurrent writes column by column, each of those writes has its own metadata (head)
+        // with an expiry. Leave out the expired writes, and change the others.
         if (row.Merged is { } merged)
         {
             var unexpired = MergedRowExpiry.At(merged, now);

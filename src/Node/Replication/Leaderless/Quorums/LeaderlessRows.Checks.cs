@@ -6,15 +6,17 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class coordinates the requests for single rows of tables without a leader. A write first reads its row from a
-/// quorum (the read phase), and this part has the checks before and after that. Each returns the rejection, or null to
-/// continue. <c>records</c> has the responses of the read phase, and <c>row</c> is their merge, with its version vector
-/// in <c>Seen</c>. <c>Tombstones.Latest</c> gives the time of the newest write in such a vector. A sloppy request may
-/// settle for one replica's response or one stand-in's record instead of a quorum (<c>HasQuorumOrSloppyResponse</c>).
-/// <para>
+/// The class runs the requests for single rows of tables without a leader. A write first reads its row from a quorum
+/// (the read phase), and then stores a new version. This part has the checks before and after that read:
+/// <c>CheckBeforeRead</c> and <c>CheckAfterRead</c>. Each check returns its rejection, or null to continue.
+/// <list type="bullet">
+/// <item><c>records</c> has the responses of the read phase, and <c>row</c> is their merge.</item>
+/// <item><c>row.Seen</c> is the row's version vector. <c>Tombstones.Latest</c> gives its newest write's time.</item>
+/// <item>A context is a token from a read, by which a client's write names the versions that it replaces.</item>
+/// <item>A sloppy request makes do with fewer replicas than its quorum if the others are unreachable.</item>
+/// </list>
 /// Several checks keep a retry from undoing a later write. For example, a client puts x=1, and the response is lost.
 /// Another client puts x=2. Applying a retry of the first put, or its delayed first attempt, would bring x=1 back.
-/// </para>
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -46,8 +48,9 @@ internal sealed partial class LeaderlessRows
         ?? CheckContext(write, row, liveVersions);
 
     /// <summary>
-    /// Rejects a write whose read phase got too few responses. A sloppy write to a placed table continues anyway if
-    /// it does not depend on the stored row, because stand-ins (members that are no owners) can take it.
+    /// Rejects a write whose read phase got too few responses. The exception is a sloppy write that does not depend on
+    /// the stored row, in a table that only some members store. Other members (stand-ins) can keep it until the row's
+    /// replicas are back.
     /// </summary>
     private static RowOutcome.TooFewReplicas? RejectIfReadQuorumIsMissing(
         in VersionedWrite write,
@@ -125,17 +128,17 @@ internal sealed partial class LeaderlessRows
             return null;
         }
 
-        // ConflictOpen tells the client that nothing was done. That could be false for a put that a browser may have
-        // sent twice: its first sending may have made one of these versions. So such a put passes here, and is rejected
-        // with an unknown outcome when its new version is built (VersionedWrite).
-        // The row exists, because it has live versions. hasChanged compares with a context, and this write has none.
+        // ConflictOpen tells the client that nothing was done. But a browser may have sent this put twice, and the
+        // first may have made one of these versions. Such a put passes here, so that VersionedWrite rejects it later
+        // with an unknown outcome. hasChanged is false because there is no context to compare the row with.
         var mayBeOwnVersion = write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
         return mayBeOwnVersion ? null : new RowOutcome.ConflictOpen(liveVersions);
     }
 
     /// <summary>
     /// Whether the replicas that responded lag behind the client: its <paramref name="context"/> names writes
-    /// that the row lacks. Only a row with merged columns has this kind of context; for others it is null.
+    /// that the row lacks. Only a table that merges concurrent writes column by column has this kind of context; for
+    /// others it is null.
     /// </summary>
     /// <remarks>
     /// The timestamp floor is the latest time of a tombstone that was removed. A context that is no later than that may
@@ -159,7 +162,7 @@ internal sealed partial class LeaderlessRows
         return mayBeOvertaken && !HasRequestedState(row, requested);
     }
 
-    /// <summary>Whether the row already is what a put or a delete would make it. Steps never count as done.</summary>
+    /// <summary>Whether the row already is what a put or a delete would make it. False for other writes.</summary>
     private bool HasRequestedState(RowVersions row, RequestedWrite requested)
     {
         var live = RowView.Live(row, services.Clock.Now);

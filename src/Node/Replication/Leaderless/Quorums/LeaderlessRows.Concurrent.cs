@@ -18,13 +18,14 @@ internal sealed partial class LeaderlessRows
     /// then sends it to the others.
     /// </summary>
     /// <remarks>
-    /// The local replica comes first, even on a learner. A new version claims to have seen all earlier writes of its
-    /// origin (writer id), so this node must be sure to find them. Suppose that it wrote v1 only to other replicas, and
-    /// then built v2 without finding v1. Then v2 would replace v1, although no client has read it.
+    /// The local replica comes first, even on a learner. Each version carries the id of its writer (its origin), and
+    /// replaces all earlier versions of that origin which its record does not keep. So this node must always find its
+    /// own earlier writes. Suppose that it wrote v1 only to other replicas, and then built v2 without finding v1. Then
+    /// v2 would replace v1, although no client has read it.
     /// </remarks>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="records">What the read phase's quorum returned.</param>
-    /// <param name="readRow">The decoded row: the merge of those records, and of any that were read later.</param>
+    /// <param name="readRow">The decoded row that was read.</param>
     /// <param name="options">Its quorum options.</param>
     /// <returns>The new version and record, or the reason why the write is rejected.</returns>
     private async ValueTask<StampedWrite> AddVersionAsync(
@@ -40,9 +41,9 @@ internal sealed partial class LeaderlessRows
         var nothingWritten = TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
         var stamped = new StampedWrite(nothingWritten);
 
-        // StampAndStore may have to merge readRow with the local record, and merging works on encoded records. Usually
-        // the quorum's record is that encoding. But a write of a merged row with a context may have read more replicas
-        // than the quorum. Then readRow has more than that record, and must be encoded again.
+        // StampAndStore needs readRow in encoded form, to merge it with the local record. Usually the quorum's record
+        // is that form. But if the client had seen writes that the quorum lacked, WriteAsync has added those from other
+        // replicas to readRow, which must then be encoded again.
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]);
@@ -73,7 +74,8 @@ internal sealed partial class LeaderlessRows
                 ? readRow
                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, readRecord)) ?? RowVersions.None;
 
-            // The new version is stamped later than the floor: the time of the latest tombstone that was removed.
+            // The new version must be later than every tombstone that was removed (TimestampFloor), or it would lose on
+            // a replica that still has one.
             stamped = write.Add(row, OriginOf(replica, storageKey), services.Gossip.State.TimestampFloor);
             return stamped.Rejection is null ? stamped.Record : stored;
         }
@@ -85,9 +87,9 @@ internal sealed partial class LeaderlessRows
     /// (<see cref="Witnesses"/>) have all responded.
     /// </summary>
     /// <remarks>
-    /// After a rollback, a stamp with the usual origin would claim to have seen that origin's lost writes. Reading a
-    /// majority need not find them: a write that was on A and B is missed by a read of C and the rolled-back A. The
-    /// usual origin is preferred because each temporary one stays in the row's version vector.
+    /// After a rollback, a version with the usual origin would replace that origin's lost writes unread. Even a
+    /// majority read can miss those: a write that was on A and B is missed by a read of C and the rolled-back A.
+    /// Temporary origins are not used all the time, because each one stays in the row's version vector.
     /// </remarks>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {

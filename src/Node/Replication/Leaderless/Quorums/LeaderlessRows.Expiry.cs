@@ -62,8 +62,7 @@ internal sealed partial class LeaderlessRows
         var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
 
-        // 3. Decide from what was read whether the row may be changed. Each check returns its error, or null. The
-        // change needs the stored row, so unlike a sloppy put it never continues without any response.
+        // 3. Decide from what was read whether the row may be changed. Each check returns its error, or null.
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
@@ -80,8 +79,7 @@ internal sealed partial class LeaderlessRows
             return CountInMetrics(repairError ?? missing);
         }
 
-        // A retry must not undo a write that followed its first attempt, such as a put with another TTL. A retried put
-        // passes if the row already has its value. A TTL counts from now, so this request has no such exception.
+        // A retry must not undo a write that followed its first attempt, such as a put with another TTL.
         if (retry is not null && MayBeWrittenSinceFirstAttempt(retry, row, records))
         {
             return CountInMetrics(RejectRetry(table.Definition, retry, row));

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The class coordinates the requests for single rows of tables without a leader. This part has the steps that contact
 /// other replicas. Every request starts with the read phase. A write continues with the write phase, and a read with
 /// read repair. <c>quorums</c> sends the requests of each step, and counts the responses.
+/// <para>
+/// A record is the stored form of a row. A sloppy request makes do with fewer replicas than its quorum if the others
+/// are unreachable. In a table that only some members store (a placed one), it may also use other members, the
+/// stand-ins.
+/// </para>
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -40,7 +45,7 @@ internal sealed partial class LeaderlessRows
         return null;
     }
 
-    /// <summary>Charges a record to the caller's limits: as rewritten if it is stored again, or else as read.</summary>
+    /// <summary>Counts a record against the client's work limits, as rewritten or as read.</summary>
     private static void ChargeCaller(in RowOptions options, int recordLength)
     {
         if (options.RewritesRecord)
@@ -92,8 +97,8 @@ internal sealed partial class LeaderlessRows
     {
         var replica = services.Local.Open();
 
-        // The write names the generation of its read phase, so that replicas can reject a record which is older than
-        // the tombstones that they have removed since.
+        // The generation counts the sweeps that remove tombstones. The write names that of its read phase, so that
+        // replicas reject it if it is delayed past a sweep, and could bring a deleted row back.
         var request = ReplicaRequest.Write(storageKey, record, readPhase.Generation);
         var result = await WriteNewRecordAsync(replica, request, options, cancellation);
         var quorum = result.Quorum;
@@ -125,14 +130,14 @@ internal sealed partial class LeaderlessRows
     /// Whether only one disk has a write, and that may be this node's, which is about to stop being a replica.
     /// </summary>
     /// <remarks>
-    /// A table that is not placed is stored by the voters, so a node that loses its vote is no longer read. Before the
-    /// leader removes the vote, it has the node deliver its rows to the others (<see cref="VoteTransition"/>, here
-    /// <c>transition</c>). That delivery may already have passed this row.
+    /// A table that is not placed is stored by the voters, so a node that loses its vote is no longer read. The leader
+    /// first has that node copy its rows to the others (<see cref="VoteTransition"/>). If that copy has already passed
+    /// this row, the write would be lost.
     /// </remarks>
     private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result)
     {
         var isReplicaAsVoter = result.Quorum.ReplicaSet is { IncludesThisNode: true, IsPlaced: false };
-        return result.Acknowledged == 1 && isReplicaAsVoter && transition.IsPending(services.Gossip.Membership);
+        return result.Acknowledged == 1 && isReplicaAsVoter && voteTransition.IsPending(services.Gossip.Membership);
     }
 
     /// <summary>
@@ -149,8 +154,9 @@ internal sealed partial class LeaderlessRows
         var result = await WriteNewRecordAsync(replica, request, twoIfReachable, cancellation);
         if (result.Acknowledged < 2)
         {
-            // Make the delivery start over, so that it includes this row. Until it ends, the node keeps its vote.
-            transition.Reset();
+            // Make the copy of this node's rows start over, so that it includes this row. Until it ends, the node keeps
+            // its vote.
+            voteTransition.Reset();
         }
 
         // One replica has stored the first write, even if none has acknowledged this one.

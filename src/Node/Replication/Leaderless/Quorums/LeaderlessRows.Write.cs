@@ -6,9 +6,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class coordinates the requests for single rows of tables without a leader. This part runs a put, a delete, or
-/// steps (changes of single columns). It reads the row from a quorum, builds a version that is later than all that it
-/// found, and writes that to a quorum. For example, with the replicas A, B and C, it finds the times 5 on A and 7 on B.
-/// It stamps its version later than 7, sends it to all three, and responds once two have stored it.
+/// steps (changes of single columns, in a table that merges concurrent writes column by column). It reads the row from
+/// a quorum, builds a version that is later than all that it found, and writes that to a quorum. For example, with the
+/// replicas A, B and C, it finds the times 5 on A and 7 on B. It stamps its version later than 7, sends it to all
+/// three, and responds once two have stored it.
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -59,13 +60,15 @@ internal sealed partial class LeaderlessRows
             return CountInMetrics(new RowOutcome.Busy());
         }
 
-        // A damaged record counts as an empty row, so that a put or a delete can replace it.
+        // The merge of the records that were read. A damaged one counts as an empty row, so that a put or a delete can
+        // replace it.
         var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var isDamaged = decoded is null;
         var row = decoded ?? RowVersions.None;
         if (IsBehindContext(row, write.MergedRowContext) && records.HasQuorumOrSloppyResponse)
         {
-            // The client has seen writes that this quorum lacks. Another replica may have them.
+            // The client's context (the token from its last read) names writes that this quorum lacks. Another replica
+            // may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation);
             row = fromAll ?? row;
         }
@@ -89,7 +92,8 @@ internal sealed partial class LeaderlessRows
         }
 
         // 4. Build the new record. Where the newest version wins, the new one replaces the row. Under the other rules
-        // it is added next to the concurrent versions.
+        // it is added next to the concurrent versions. TimestampFloor is the time of the latest tombstone that was
+        // removed, and the new version must be later than that too.
         var stamped =
             table.Definition.Conflicts == ConflictRule.Newest
                 ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
@@ -142,12 +146,14 @@ internal sealed partial class LeaderlessRows
         return new RecordReservation(services.Memory, rule, replica.LengthOf(storageKey) + addedLength);
     }
 
-    /// <summary>Adds to a write whether its read phase had a majority, and whether this node is a stand-in.</summary>
+    /// <summary>
+    /// Adds to a write whether its read phase had a majority, and whether this node is a stand-in: the table is placed
+    /// on only some members, and this node is none of those that store the row.
+    /// </summary>
     private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
     {
-        // With a majority, the read phase has found every write that a majority stored. The number of responses
-        // (Responded) does not prove that alone: a request that needs fewer (Needed), as with w=1, counts the local
-        // replica even if that has lost writes.
+        // With a majority, the read phase has found every write that a majority stored. The request must also have
+        // required that majority (Needed). One with w=1 counts the local replica even if that has lost writes.
         var replicaSet = records.Quorum.ReplicaSet;
         return write with
         {

@@ -20,8 +20,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 /// <param name="services">The shared services, such as the local replica, the clock and the metrics.</param>
 /// <param name="quorums">Sends one phase's requests to the replicas, and counts their responses.</param>
-/// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
-internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorums quorums, VoteTransition transition)
+/// <param name="voteTransition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
+internal sealed partial class LeaderlessRows(
+    LeaderlessServices services,
+    Quorums quorums,
+    VoteTransition voteTransition
+)
 {
     /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
     public const int MaxVersions = 32;
@@ -71,14 +75,15 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     private RowOutcome CountInMetrics(RowOutcome outcome) => services.Metrics.CountOutcome(outcome);
 
     /// <summary>
-    /// Raises r=1 to two replicas, if a second one is reachable, while this voter is about to become a learner. With
-    /// r=1 it would read only its own replica, which may stop getting writes before the node learns of that change.
+    /// Raises r=1 to two replicas, if a second one is reachable (sloppy), while this voter is about to become a
+    /// learner. A learner gets no writes, and this node may learn late that it is one. With r=1 it would meanwhile read
+    /// only its own replica, which is getting stale.
     /// </summary>
     private RowOptions WidenIfLosingVote(Table table, RowOptions options, ReplicaNodes members)
     {
         var hasLocalReplica = members.LocalIndex >= 0;
         var readsOnlyLocally = options.R == 1 && !Partitions.IsPlaced(table) && hasLocalReplica;
-        return readsOnlyLocally && transition.IsPending(members)
+        return readsOnlyLocally && voteTransition.IsPending(members)
             ? new RowOptions(R: 2, Sloppy: true) { Meter = options.Meter }
             : options;
     }

@@ -14,9 +14,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A put may bring a context, which says what its client has read, and then changes only what differs from that. For
 /// example, a client reads the sum 10 and puts 12, while another adds 5. The put adds 2, so the sum becomes 17.
 /// <para>
-/// A row's head is its creation time, write count and expiry. There are two record formats. The older has one head for
-/// the row. In the newer, each concurrent write keeps its own branch of the row, with its own head. The request's
-/// <c>MayUseBranches</c> allows the newer format once all members can read it.
+/// Besides its columns, a row has metadata, called its head: the creation time, the write count and the expiry. The
+/// older record format has one head for the row. The newer keeps a branch for each concurrent write, with its own head,
+/// so that each write expires by itself. <c>MayUseBranches</c> is true once all members can read the newer format.
 /// </para>
 /// </remarks>
 /// <param name="stored">The row, merged from this node's replica and those that responded.</param>
@@ -42,9 +42,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     }
 
     /// <summary>
-    /// Whether a put sets its sums to the given values. Normally it adds the difference between the given value and the
-    /// one that it has read, so that concurrent additions survive. The same goes for a patch that sets a sum. The next
-    /// two properties are the two cases in which that would give a wrong sum.
+    /// Whether a put or a patch sets the sum columns to the given values. Otherwise it adds the difference between the
+    /// given value and the one that was read, so that concurrent additions survive. Adding would give a wrong sum in
+    /// the two cases below.
     /// </summary>
     private bool AssignsSums => IsPossiblyRetriedPut || IsPlainOverwrite;
 
@@ -76,7 +76,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         var headOfSurvivor = NeutralHead.Encode();
         var remaining = row.Remove(stamp, write.MergedRowContext?.Seen, headOfSurvivor, write.Request.MayUseBranches);
 
-        // A merged row counts as one version. OtherVersions tells the client that it has survived the delete.
+        // OtherVersions tells the client whether the row has survived the delete, because of a concurrent write.
         return Encode(remaining, new RowVersion(stamp, IsDelete: true, Content: default)) with
         {
             OtherVersions = remaining.Exists ? 1 : 0,
@@ -134,8 +134,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     {
         var head = write.BuildHead(before, stamp);
 
-        // Steps without a TTL only inherit the expiry. So their branch records when it was really set. With the time of
-        // the steps instead, the inherited expiry would look newer than a concurrent change of it, and win.
+        // Steps without a TTL keep the row's expiry, and must also keep the time at which it was set. Of two concurrent
+        // expiries, the one that was set later wins. With their own time, the steps would undo a concurrent change of
+        // the TTL.
         var inheritsExpiry = before is not null && write.Request is { Steps: not null, TtlMs: null };
         return inheritsExpiry && write.Request.MayUseBranches
             ? head with
@@ -177,9 +178,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     }
 
     /// <summary>
-    /// Whether this may be a retry that the client can't recognize as one, and the row has changed since the client's
-    /// read. The change may be its own earlier attempt, so applying it again could undo what others did since. For a
-    /// put without a context, any existing row counts as a change. Steps always pass this check.
+    /// Whether this put or delete may have been sent twice without its client knowing, as by a browser, and the row has
+    /// changed since the client read it. That change may be the write's own first attempt, followed by others' writes,
+    /// which a second application would undo.
     /// </summary>
     private bool MayRepeatEarlierAttempt(MergedRow row) =>
         write.MayRepeatEarlierAttempt(row.Exists, hasChanged: HasChangedSinceClientRead(row));

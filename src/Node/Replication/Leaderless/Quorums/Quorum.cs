@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
 /// <param name="NeededNext">How many of the next owners must respond; 0 unless the partition moves.</param>
-/// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
+/// <param name="IsSloppy">Whether the request makes do with one replica when the others seem down.</param>
 internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
     /// <summary>
@@ -26,7 +26,10 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// <summary>Whether the request fails without a majority of the replicas. Any two such quorums overlap.</summary>
     public bool RequiresMajority => !IsSloppy && Needed >= ReplicaSet.Majority;
 
-    /// <summary>Whether other members may stand in for unreachable owners. Only placed tables have those.</summary>
+    /// <summary>
+    /// Whether other members may store the row for unreachable owners. That needs a placed table, whose rows are each
+    /// stored on only some members.
+    /// </summary>
     public bool AllowsStandIns => IsSloppy && ReplicaSet.IsPlaced;
 
     private int MajorityOfNextOwners => (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1;
@@ -59,8 +62,9 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     public bool MayContinueWith(int responses) => responses >= Needed || (IsSloppy && responses > 0);
 
     /// <summary>
-    /// Whether a replica's response counts for a read. One that may have lost writes never does. A newcomer, which got
-    /// its vote recently, may lack a write that all earlier voters have, so it counts only in a majority.
+    /// Whether a replica's response counts for a read. One that may have lost writes never does. A newcomer, a former
+    /// learner that got its vote recently, may lack a write that all earlier voters have, so it counts only in a
+    /// majority.
     /// </summary>
     /// <remarks>
     /// For example, two of A, B and C have stored a write, and then D gets a vote. A read of only D would miss the

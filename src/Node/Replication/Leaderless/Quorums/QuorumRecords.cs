@@ -66,8 +66,8 @@ internal sealed class QuorumRecords
     public bool IsSuperseded { get; init; }
 
     /// <summary>
-    /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
-    /// response.
+    /// Whether the request may continue. It needs its quorum, unless it is sloppy (it accepts fewer replicas when the
+    /// others are unreachable). Then a stand-in's record or one owner's response is enough.
     /// </summary>
     public bool HasQuorumOrSloppyResponse =>
         Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Counts the responses of the replicas in one phase of a request. Its task completes when the quorum is reached, or no
-/// more responses are expected. Sets of replicas are bit masks.
+/// more responses are expected. <see cref="ReadRound"/> and <see cref="WriteRound"/> derive from it. Sets of replicas
+/// are bit masks. A sloppy request is one that makes do with fewer replicas if the others seem down.
 /// </summary>
 /// <remarks>
 /// Only a write with w=1 has a required replica: the local one. Otherwise a faster replica could acknowledge the write,
@@ -103,8 +104,9 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     /// <summary>Whether each replica has finished, or seems down to a sloppy request that can do without it.</summary>
     private bool IsNoneLeftToWaitFor(ulong finished, ulong succeeded)
     {
-        // A sloppy request can do without the replicas that seem down if another one has succeeded. In a placed table
-        // it can also turn to stand-ins. Otherwise those replicas are its last chance, so it waits for them.
+        // A sloppy request can do without the replicas that seem down if another one has succeeded. If only some
+        // members store the table (IsPlaced), it can also turn to the other members. Otherwise those replicas are its
+        // last chance, so it waits for them.
         var maySkipDownReplicas = succeeded != 0 || quorum.ReplicaSet.IsPlaced;
         var finishedOrSkipped = maySkipDownReplicas ? finished | Volatile.Read(ref _down) : finished;
         return BitOperations.PopCount(finishedOrSkipped) == quorum.ReplicaSet.Nodes.Length;

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The result of writing a record to a quorum.</summary>
+/// <summary>
+/// The result of writing a row's record to its replicas (owners). A sloppy write makes do with fewer than its quorum if
+/// the others are unreachable, and may have other members (stand-ins) store the record for them.
+/// </summary>
 /// <param name="Quorum">The quorum that was required.</param>
 /// <param name="Acknowledged">How many owners have stored it.</param>
 /// <param name="IsReached">Whether those owners are the full quorum.</param>

@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class runs the quorum phases of requests to tables without a leader, and this part is the write phase. It sends
-/// a record to every owner of the row, and waits until enough have it on disk. If owners are unreachable, a sloppy
-/// write to a placed table also goes to other members, the stand-ins.
+/// a record to every owner of the row, and waits until enough have it on disk. A sloppy write makes do with fewer if
+/// owners are unreachable. In a placed table, which only some members store, it then also goes to other members, the
+/// stand-ins.
 /// <para>
 /// A replica set lists the nodes that own a row's partition, now or after a pending move. Each has an index in that
 /// list, and a subset of them is a bit mask. <c>LocalIndex</c> is this node's; -1 if it is no owner.
@@ -121,9 +122,9 @@ internal sealed partial class Quorums
         var hasReadSameOwners = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version;
         var usableRead = hasReadSameOwners ? read : null;
 
-        // Write locally first, because other replicas may need the record from here. If one misses the write, this node
-        // remembers only the row's key (a hint), and later sends what it has stored. If one acknowledges the write and
-        // then loses its disk, it refills that disk from the others, including this one.
+        // Queue the local write first, because repairs read the record from here. If another replica misses the write,
+        // this node remembers only the row's key, and later sends what it has stored. If another replica acknowledges
+        // the write and then loses its disk, it gets the row back from the others, including this one.
         WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, usableRead);
         SendToOthers(round, quorum, write, usableRead);
         return round;

@@ -5,8 +5,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// The two quorum phases from which <see cref="LeaderlessRows"/> builds its requests: reading a row's records from the
 /// replicas (this file), and writing a record to them (<c>Quorums.Write.cs</c>). A phase starts over if the row's
-/// owners, the members that store it, changed while it ran. A sloppy request to a placed table turns to
-/// <see cref="StandIns"/> when owners are unreachable.
+/// owners, the members that store it, changed while it ran. A sloppy request makes do with fewer replicas than its
+/// quorum if the others are unreachable. In a placed table, which only some members store, it then also turns to other
+/// members (<see cref="StandIns"/>).
 /// </summary>
 /// <param name="handOff">Remembers the writes that a replica has missed, and sends them later.</param>
 internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff handOff)
@@ -34,15 +35,16 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         var partition = StorageKeys.PartitionOf(storageKey);
         while (true)
         {
-            // Note the sweep generation and the owners first, so that MustReadAgain can tell if they have changed.
+            // Note the generation (the counter of the sweeps that remove tombstones) and the owners first, so that
+            // MustReadAgain can tell if they have changed.
             var generation = services.Gossip.State.Generation;
             var replicaSet = services.ReplicasOf(partition);
             var quorum = ReadQuorumOf(replicaSet, options, isWrite);
             var countsLocalReplica = CountsLocalReplica(replica, partition, quorum, isWrite);
             var localRecord = replica.Find(storageKey);
 
-            // A write's attempt is logged wherever it reads, so that a retry can learn that it may have written. If the
-            // retry was here first, this attempt is superseded, and the caller rejects it.
+            // Each replica logs the write attempts that read from it, so that a retry can learn whether an earlier
+            // attempt may have written. If the retry came first, this attempt is superseded, and the caller rejects it.
             var isSuperseded =
                 options.Attempt is { } attempt && !services.Local.Attempts.TryRecordRead(attempt, localRecord.Span);
 

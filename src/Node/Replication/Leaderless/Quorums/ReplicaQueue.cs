@@ -6,9 +6,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Batches the requests to one other replica on one channel (a connection for one kind of traffic). A frame is one
-/// message with a batch of requests. The requests that arrive while one is in flight share the next, which
-/// <see cref="Pacing"/> lets overlap with it on a long link. This file has the queue, and decides when a frame is due.
-/// <c>ReplicaQueue.Sending.cs</c> sends the frames, and notices when the other node is late or down.
+/// message with a batch of requests. The requests that arrive while a frame is in flight share the next one. Usually
+/// that waits until the first has its response, but over a connection with a long round trip, <see cref="Pacing"/> lets
+/// several overlap. This file has the queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the
+/// frames, and notices when the other node is late or down.
 /// </summary>
 internal sealed partial class ReplicaQueue
 {
@@ -45,7 +46,7 @@ internal sealed partial class ReplicaQueue
 
     private readonly IReplicaNodes _nodes;
 
-    // Only the sending uses these three.
+    // For each frame, these check the replica's folder, learn of dropped tables, and learn of moved partitions.
     private readonly FolderGuard _guard;
     private readonly TableRouter _tables;
     private readonly LayoutCache _layouts;
@@ -116,7 +117,9 @@ internal sealed partial class ReplicaQueue
     /// <summary>Whether a response is likely to come soon.</summary>
     public bool IsHealthy => !_isLate && !IsDown;
 
-    /// <inheritdoc cref="IReplicaLink.PacingOf"/>
+    /// <summary>
+    /// The recent round trip to the node; zero if it is unknown, or if frames to it must not overlap.
+    /// </summary>
     public TimeSpan RoundTrip => _nodes.LinkTo(_node)?.PacingOf(_channel) ?? TimeSpan.Zero;
 
     /// <summary>Queues a request.</summary>
@@ -202,7 +205,8 @@ internal sealed partial class ReplicaQueue
             return null;
         }
 
-        // Zero means now. Null means that the end of a frame in flight calls this again, so no timer is needed.
+        // A delay of zero means now. Null means waiting for a frame in flight, whose end calls this method again.
+        // Requests that are not due wait for others to join them.
         var delay = _isDue ? DelayBehindFrames() : (IsDown ? _backoff : _linger);
         if (delay is { Ticks: > 0 } time && !_isSendTimerSet)
         {

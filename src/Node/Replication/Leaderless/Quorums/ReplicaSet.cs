@@ -28,7 +28,10 @@ internal sealed record ReplicaSet(
     ulong Next = 0
 )
 {
-    /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
+    /// <summary>
+    /// For each node, the id of the replica (disk) to which the partition is assigned. The array is unset
+    /// (<c>default</c>) for a table that all voters store, where any disk counts.
+    /// </summary>
     public ImmutableArray<ulong> Disks { get; init; }
 
     /// <summary>

@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Announces the retry of a write to the replicas before it runs. They reject its earlier attempts from then on, and
-/// report whether one of those has already read the row, and so may have written it. It logs a warning, at most once a
-/// minute, whenever a delayed attempt could still replace a later write.
+/// report whether one of those has already read the row, and so may have written it. <c>LeaderlessRows</c> calls it
+/// before the read phase of a retry. It logs a warning, at most once a minute, whenever a delayed attempt could still
+/// replace a later write.
 /// </summary>
 /// <remarks>
 /// For example, a put of x=1 stalls on n1, and its client retries it on n2. Another client then puts x=2. If the first
@@ -31,7 +32,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private long _warnedOfLateAttemptAt;
     private long _warnedOfAgeAt;
 
-    /// <summary>Whether all members run a release that identifies its attempts, and knows the announcement.</summary>
+    /// <summary>Whether all members are upgraded to a release that logs attempts, and serves announcements.</summary>
     private bool CanAllMembersOrderAttempts => Writable.At(services.Layouts.Rows.StateVersion).AnnouncedRetries;
 
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
@@ -105,9 +106,9 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
         NotifyAllInBackground(table, quorum, request);
 
-        // NotifyAllInBackground discards its responses. So send the request once more, which is harmless, and collect a
-        // quorum of responses. A ReadRound does that for any request, although it calls the responses records. The
-        // local response counts even if this replica has lost rows, because it comes from the AttemptLog.
+        // The broadcast above waits for no response. To collect a quorum of responses, send the announcement again,
+        // which is harmless. ReadRound does that for any request, and returns the responses as "records". The local
+        // response always counts, because it comes from the AttemptLog and not from rows that may be lost.
         var localResponse = services.Local.Attempts.Announce(payload);
         var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);
@@ -166,8 +167,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
             return null;
         }
 
-        // Attempt is null if this request lacks the key or the age. If it has both, it is announced even after the
-        // warning, which stops at least the earlier attempts that had the same key.
+        // Attempt is null if this request lacks the idempotency key or the age. HasSameKey is false if some earlier
+        // attempt had another key. The announcement is still worth sending then: it stops those with this key.
         if (!retry.HasSameKey || options.Attempt is null)
         {
             WarnOfLateAttempt(table, "the client does not send all attempts under one idempotency key, with their age");

@@ -94,9 +94,10 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// The write in question can also be the first attempt itself.
     /// </summary>
     /// <remarks>
-    /// The hard case is a row without any trace. For example, the first attempt puts it at 10:00, another client
-    /// deletes it at 10:01, and a sweep removes the tombstone. The row now looks as if it had never existed. Only the
-    /// floor remains, which is then 10:01 or later. So such a row counts as possibly deleted at the time of the floor.
+    /// The hard case is a row with neither a value nor a tombstone. For example, the first attempt puts it at 10:00,
+    /// another client deletes it at 10:01, and a background sweep removes the tombstone. The row now looks as if it had
+    /// never existed. All that remains is <paramref name="floor"/>, which is then 10:01 or later. So such a row counts
+    /// as possibly deleted at that time.
     /// </remarks>
     /// <param name="row">The row as it is now.</param>
     /// <param name="record">The same row, encoded.</param>
@@ -153,7 +154,7 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var lastChangedAt = Tombstones.Latest(row.Seen);
 
-        // In such a table, a state is the time of the row's last write, so a greater one is a later write.
+        // Where the newest write wins, a state is the time of the row's last write, so a greater one is a later write.
         var isNewerThanWasRead = StatesBefore.Count > 0 && lastChangedAt > StatesBefore.Max();
         var isStampedAfterFirstAttempt = FirstAttemptAt(now) is { } startedAt && lastChangedAt >= startedAt;
         return isNewerThanWasRead && (AreStatesFromMajority || isStampedAfterFirstAttempt);

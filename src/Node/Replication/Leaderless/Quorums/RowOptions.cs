@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Whether fewer are enough when the others are unreachable. At least one is always needed.
 /// </param>
 /// <param name="N">
-/// How many replicas the client expects the table to have. <see cref="WithDefaultsOf"/> replaces it with the n of a
-/// placed table.
+/// How many replicas the client expects the table to have. After that check, <see cref="WithDefaultsOf"/> reuses the
+/// field for the table's own n, or null if all voters store the table.
 /// </param>
 internal readonly record struct RowOptions(int? W = null, int? R = null, bool? Sloppy = null, int? N = null)
 {

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Total">How many there are.</param>
 internal readonly record struct ReplicaCount(int Acknowledged, int Total)
 {
-    /// <summary>How many of those that have stored it are stand-ins.</summary>
+    /// <summary>How many of those are stand-ins: members that keep the write for an unreachable replica.</summary>
     public int StandIns { get; init; }
 }
 

@@ -21,7 +21,8 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, RowView Row)> Rows, Ke
 /// <summary>
 /// Reads key ranges of a table without a leader, page by page. For a table that all voters store, it reads a local page
 /// and has the rest of the quorum compare it with theirs, so only rows that differ are transferred.
-/// <see cref="PlacedPage"/> reads placed tables. The pages are no snapshot of one moment.
+/// <see cref="PlacedPage"/> reads a placed table, whose partitions are spread over the members. The pages are no
+/// snapshot of one moment.
 /// </summary>
 /// <remarks>
 /// A <see cref="ReplicaPage"/> has the records of one replica, with the key range that they cover. The pages of a
@@ -150,7 +151,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 continue;
             }
 
-            // This requires the quorum, or one page for a sloppy read.
+            // This requires the quorum. A sloppy read, which accepts fewer replicas, needs only one page.
             return quorum.MayContinueWith(pages.Count)
                 ? (pages, null)
                 : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));

@@ -2,7 +2,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>What a <see cref="VersionedWrite"/> builds: the new version and record, or a rejection.</summary>
+/// <summary>
+/// What a <see cref="VersionedWrite"/> builds from a client's write to a table without a leader: the new version with
+/// its stamp (time and writer), and the row's record to send to the replicas. Or else a rejection.
+/// </summary>
 /// <param name="Rejection">Why the write is rejected; null if it is not.</param>
 /// <param name="Version">The version that it adds.</param>
 /// <param name="Record">The row's new record.</param>

@@ -54,19 +54,18 @@ internal readonly record struct VersionedWrite(
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node writes a row of a placed table without owning its partition. A stand-in removes such rows once
-    /// it has delivered them to the owners, and then takes a new origin. So it can add many origins to one row.
+    /// Whether this node writes a row that other members are assigned to store. It removes such rows once it has
+    /// delivered them, and then takes a new origin. So it can add many origins to one row.
     /// </summary>
     public bool IsStandIn { get; init; }
 
     /// <summary>
-    /// Whether the write may go to stand-ins although no owner responded in the read phase. A write that depends on the
-    /// stored row may not: steps (changes of single columns) without a default row, and a delete that removes only the
-    /// versions that it has read.
+    /// Whether the write may continue although none of the row's replicas responded in the read phase. The request must
+    /// allow other members to store it for them (stand-ins), and the write must not depend on the stored row.
     /// </summary>
     public bool MaySkipReadQuorum(Quorum quorum)
     {
-        // A put has its value. Defaults is the row that steps start from if they find none.
+        // A put has its value. Steps (changes of single columns) may bring a default row to start from.
         var bringsCompleteRow = Request.Value is not null || Request.Defaults is not null;
 
         // A delete needs no read if it wins by its time alone, or its context names the versions that it removes.
@@ -103,8 +102,9 @@ internal readonly record struct VersionedWrite(
     }
 
     /// <summary>
-    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>, the latest time
-    /// of a forgotten tombstone.
+    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>, the time of the
+    /// latest tombstone that was removed. A replica may still have that tombstone, and an earlier write would lose to
+    /// it.
     /// </summary>
     public StampedWrite Replace(RowVersions row, ulong origin, long floor)
     {

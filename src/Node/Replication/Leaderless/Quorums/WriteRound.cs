@@ -4,16 +4,19 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Collects the acknowledgements of one write to a row's replicas. For each other replica that rejects the write or
-/// does not respond, it leaves a hint. With w=1 it waits for the local disk, so that r=1 on this node returns the
-/// write. A node that is no replica of the row has the <c>LocalIndex</c> -1, which equals <c>NoReplica</c>.
+/// Collects the acknowledgements of one write to a row's replicas. The base class counts them, and completes the task
+/// on which the request waits.
 /// </summary>
 /// <remarks>
-/// It also reports isolated writes to <see cref="IsolatedWrites"/>: those that may be acknowledged although they reach
-/// no majority. The majority may have dropped the table meanwhile, and such rows are then saved to a file.
-/// <para>
-/// The base class counts the responses, and completes the task on which the request waits.
-/// </para>
+/// It has three more duties:
+/// <list type="bullet">
+/// <item>For a replica that rejects the write or does not respond, it leaves a hint: a note to send the row
+/// later.</item>
+/// <item>With w=1 it waits for the local replica, if there is one, so that r=1 on this node finds the write. Without
+/// one, <c>LocalIndex</c> is -1, which equals <c>NoReplica</c>.</item>
+/// <item>A write that may be acknowledged without a majority is isolated. The majority may have dropped its table
+/// meanwhile, so <see cref="IsolatedWrites"/> tracks it, and saves its row to a file in that case.</item>
+/// </list>
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="write">The request that the replicas get.</param>

@@ -15,7 +15,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, B and C are down, and an operator lets a table continue on A alone. That creates a loss for each of the
 /// two: a record that names the table and the node, and that gossip spreads. When B returns, the first frame from A
 /// shows it that loss. B blocks the table, sets its rows aside, records the loss as handled, and is refilled from A.
-/// A table's id is <c>Created</c>, the revision that created it.
+/// <para>
+/// A table is either stored by all voters, or placed: split into partitions, whose owners its layout lists. Its id is
+/// <c>Created</c>, the revision that created it.
+/// </para>
 /// </remarks>
 internal sealed class AbandonedRows(
     LeaderlessOptions options,
@@ -51,7 +54,7 @@ internal sealed class AbandonedRows(
     /// <paramref name="received"/> from that node does not show it yet. That node does not block them yet, so its
     /// requests for them must be rejected here.
     /// </summary>
-    public long[] TablesUnknownTo(string node, GossipState received)
+    public long[] TablesWithLossUnknownTo(string node, GossipState received)
     {
         if (gossip.State.Losses.IsEmpty)
         {
@@ -125,8 +128,8 @@ internal sealed class AbandonedRows(
         }
 
         var replicaSet = layouts.ReplicasOf(partition);
-        // Current has one bit for each present owner. LocalIndex is this node's bit, or -1 if it is not in the set.
-        var isOwner = replicaSet.LocalIndex >= 0 && (replicaSet.Current & (1ul << replicaSet.LocalIndex)) != 0;
+        // Current has one bit for each present owner. LocalIndex is the index of this node's bit.
+        var isOwner = replicaSet.IncludesThisNode && (replicaSet.Current & (1ul << replicaSet.LocalIndex)) != 0;
         return !isOwner;
     }
 
@@ -177,9 +180,9 @@ internal sealed class AbandonedRows(
 
     private async Task RemoveRowsAsync(LocalReplica replica, long partition, CancellationToken stop)
     {
-        // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
-        // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
-        // tombstone sweeps until when this node had rows of the partition.
+        // Record the removal first, which gives this node a new writer id in the partition. Under the old id, its next
+        // write would replace its removed versions without having seen them. The generation (the counter of tombstone
+        // sweeps) tells those sweeps until when this node had rows of the partition.
         await replica.Identity.RecordRemovalAsync(partition, gossip.State.Generation);
         foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
         {

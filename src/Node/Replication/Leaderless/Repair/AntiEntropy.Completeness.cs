@@ -3,26 +3,28 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// What the finished comparisons prove about this node's replica of the tables that all voters store: its
-/// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs runs the comparisons. A table is
-/// identified by the revision that created it. <c>members</c> are the voters; a learner's <c>LocalIndex</c> is -1.
-/// <para>
-/// A replica is in one of three states. An incomplete one may have lost writes that it acknowledged. A newcomer has
-/// lost none, but received none while it was a learner. A complete one counts for every read. The result of a
-/// comparison has the state of the other replica.
-/// </para>
+/// The class compares this node's replica with the others, and copies the rows that differ. This part concludes from
+/// the finished comparisons what this replica is certain to have, for the tables that all voters store. That decides
+/// whether the voters may change, and the replica's <see cref="Completeness"/>:
+/// <list type="bullet">
+/// <item>Incomplete: it may have lost writes that it acknowledged, and counts for no read.</item>
+/// <item>Newcomer: it has lost none, but received none while it was a learner. It counts in majority reads.</item>
+/// <item>Complete: it counts for every read.</item>
+/// </list>
+/// <c>LastComparison</c> returns the last finished comparison with a node, whose <c>Result.Completeness</c> is that of
+/// the other replica. In <c>members</c>, <c>Nodes</c> are the voters, and <c>LocalIndex</c> is -1 if this node is a
+/// learner. A table's id is the revision that created it.
 /// </content>
 internal sealed partial class AntiEntropy
 {
     /// <summary>
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
-    /// was acknowledged before they changed. A change of the voters waits until a majority of those that stay can say
-    /// so. A learner that gets a vote must say so too.
+    /// was acknowledged before they changed. Before the voters change, the leader requires this of a majority of those
+    /// that stay, and of a learner that gets a vote.
     /// </summary>
     public bool IsCaughtUp(ReplicaNodes members)
     {
-        // A voter is itself part of the majority. As in a majority read, a newcomer counts toward it, and an incomplete
-        // replica does not, here or there.
+        // A voter is itself part of the majority. Neither this replica nor the others may be incomplete.
         var isVoter = members.LocalIndex >= 0;
         var othersNeeded = isVoter ? members.Majority - 1 : members.Majority;
         return services.Tables.FullyReplicated.All(table =>
@@ -132,5 +134,5 @@ internal sealed partial class AntiEntropy
     /// One under other members may have missed later writes, and the rows that an earlier disk fetched are gone.
     /// </summary>
     private bool IsStillValid(FinishedComparison finished, ReplicaNodes members) =>
-        finished.SetVersion == members.Configuration && finished.Disk == services.Local.Open().Origin;
+        finished.ReplicaSetVersion == members.Configuration && finished.Disk == services.Local.Open().Origin;
 }

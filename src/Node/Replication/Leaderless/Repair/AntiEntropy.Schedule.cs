@@ -4,14 +4,16 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Finds the comparisons of this node's replica with another node's that are due, and runs them: for each table of a
-/// node (<see cref="CompareDueAsync"/>), and each partition that both store (<see cref="IsShared"/>).
-/// <see cref="TimeUntilDue"/> has the rules. AntiEntropy.cs runs a single comparison, and records it when it finishes.
+/// The class compares this node's replica with the others, and copies the rows that differ. This part decides when. For
+/// each other node, <see cref="CompareDueAsync"/> walks the tables, and compares the partitions that both nodes store
+/// and that are due by <see cref="TimeUntilDue"/>. A placed table has many partitions, whose owners its layout lists. A
+/// table that all voters store is one partition. AntiEntropy.cs runs a comparison, and records it for
+/// <c>LastComparison</c>.
 /// <para>
-/// Checking every partition again and again would keep an idle node busy. So each check leaves an
-/// <see cref="IdlePeriod"/>: how long nothing is due, and the inputs from which that was concluded. For example, if a
-/// table's next comparison is due in 40 minutes, the table is skipped for that long, unless its layout changes first.
-/// Each table has such a period, and so does the node as a whole (in <c>_idle</c>).
+/// Walking all partitions twice a second would keep an idle node busy. So each walk leaves an <see cref="IdlePeriod"/>:
+/// how long nothing is due, and the inputs from which that was concluded. For example, if a table's next comparison is
+/// due in 40 minutes, the table is skipped for that long, unless its layout changes first. Each table has such a
+/// period, and so does the other node as a whole (in <c>_idle</c>).
 /// </para>
 /// </content>
 internal sealed partial class AntiEntropy
@@ -22,7 +24,7 @@ internal sealed partial class AntiEntropy
     /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
 
-    /// <summary>Makes all comparisons with a node due again.</summary>
+    /// <summary>Makes all comparisons with a node due again, as when it has missed writes.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
@@ -87,7 +89,7 @@ internal sealed partial class AntiEntropy
         }
 
         // Discard the records of partitions that have moved away from either node.
-        foreach (var (partition, _) in comparisons.Finished.Where(finished => IsNoLongerShared(node, finished.Key)))
+        foreach (var (partition, _) in comparisons.Finished.Where(finished => HasLeftEitherNode(node, finished.Key)))
         {
             comparisons.Finished.TryRemove(partition, out _);
         }
@@ -99,10 +101,10 @@ internal sealed partial class AntiEntropy
 
         // The table is idle until the first of its partitions is due.
         var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
-        foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
+        foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
         {
-            // A replica that lacked rows is compared again once it has them. Only asking it reveals that, so the table
-            // must not be skipped meanwhile.
+            // If the other replica was still being refilled, it must be compared again once it has its rows. Only a
+            // ping in ComparePartitionsAsync reveals that, so the table must not be skipped meanwhile.
             idle = idle.AtMost(WasOtherUnfilled(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
         }
 
@@ -114,7 +116,7 @@ internal sealed partial class AntiEntropy
     private async Task<bool> ComparePartitionsAsync(string node, Table table, CancellationToken stop)
     {
         var due = new List<long>();
-        foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
+        foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
         {
             if (TimeUntilDue(node, partition) <= TimeSpan.Zero || await WasOtherFilledSinceAsync(node, partition, stop))
             {
@@ -132,11 +134,11 @@ internal sealed partial class AntiEntropy
                 break;
             }
 
-            due = [.. due.Skip(count).Where(partition => IsShared(node, partition))];
+            due = [.. due.Skip(count).Where(partition => IsComparable(node, partition))];
         }
 
-        // IsShared is checked again, because a partition may get other owners while it waits for its turn.
-        foreach (var partition in due.Where(partition => IsShared(node, partition)))
+        // IsComparable is checked again, because a partition may get other owners while it waits for its turn.
+        foreach (var partition in due.Where(partition => IsComparable(node, partition)))
         {
             var result = await CompareAsync(node, partition, services.CompareRateLimit, stop);
             if (!result.IsFinished)
@@ -157,7 +159,10 @@ internal sealed partial class AntiEntropy
         }
 
         // The owners or this node's disk have changed since.
-        if (last.SetVersion != services.ReplicasOf(partition).Version || last.Disk != services.Local.Open().Origin)
+        if (
+            last.ReplicaSetVersion != services.ReplicasOf(partition).Version
+            || last.Disk != services.Local.Open().Origin
+        )
         {
             return TimeSpan.Zero;
         }

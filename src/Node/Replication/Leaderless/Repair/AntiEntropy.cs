@@ -11,7 +11,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// AntiEntropy.Schedule.cs finds the due ones. AntiEntropy.Completeness.cs concludes from the finished comparisons
 /// which writes this replica is certain to have.
 /// </summary>
-/// <remarks>A table that all voters store counts as one partition, whose id is the table's id.</remarks>
+/// <remarks>
+/// A placed table has many partitions, each stored by some members, its owners. Any other table is stored by all
+/// voters, and counts as one partition, whose id is the table's id. This file runs a comparison, and remembers the last
+/// finished one for each partition and node.
+/// </remarks>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
     /// <summary>The finished comparisons of each table with each node.</summary>
@@ -39,14 +43,14 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var oldestEnd = _tables
             .Where(table => table.Key.Node == node && !services.Tables.IsGone(table.Key.Table))
             .SelectMany(table => table.Value.Finished)
-            .Where(finished => !IsNoLongerShared(node, partition: finished.Key))
+            .Where(finished => !HasLeftEitherNode(node, partition: finished.Key))
             .Min(finished => (long?)finished.Value.EndedAt);
         return services.Time.GetElapsedTime(oldestEnd ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp()));
     }
 
     /// <summary>Whether this node and another one both own some placed partition that is not moving.</summary>
     public bool SharesPartitionsWith(string node) =>
-        services.Tables.Placed.SelectMany(Partitions.Of).Any(partition => IsShared(node, partition));
+        services.Tables.Placed.SelectMany(Partitions.Of).Any(partition => IsComparable(node, partition));
 
     /// <summary>Compares a partition with a node now and at full speed, and records it if it finishes.</summary>
     public async Task<ComparisonResult> CompareNowAsync(string node, long partition, CancellationToken stop)
@@ -59,7 +63,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
-    public void Forget(long table)
+    public void DiscardComparisons(long table)
     {
         foreach (var pair in _tables.Keys.Where(pair => pair.Table == table))
         {
@@ -74,7 +78,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     {
         foreach (var pair in _tables.Keys)
         {
-            if (services.Tables.IsGone(pair.Table) || !services.Gossip.Members.Contains(pair.Node))
+            if (services.Tables.IsGone(pair.Table) || !services.Gossip.MemberNames.Contains(pair.Node))
             {
                 _tables.TryRemove(pair, out _);
                 _firstQueriedAt.TryRemove(pair.Node, out _);
@@ -93,17 +97,17 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     )
     {
         var start = BeginComparison(node, StorageKeys.TableOf(partition));
-        var setVersion = services.ReplicasOf(partition).Version;
+        var replicaSetVersion = services.ReplicasOf(partition).Version;
         var comparison = new ReplicaComparison(services, node, rateLimit)
         {
             // The comparison of a placed partition stops if its owners change: one of the two may no longer own it. Any
-            // other comparison runs to its end, and setVersion then marks the result as outdated.
-            SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
+            // other comparison runs to its end, and replicaSetVersion then marks the result as outdated.
+            ReplicaSetVersion = StorageKeys.IsPlaced(partition) ? replicaSetVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop);
         if (result.IsFinished)
         {
-            RecordFinished(start, [(partition, setVersion)], result);
+            RecordFinished(start, [(partition, replicaSetVersion)], result);
 
             // A replica that may have lacked writes counts for reads again once it was compared with enough others.
             // This does nothing for a placed partition, which a move refills instead.
@@ -146,19 +150,19 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>Records a finished comparison for each partition that it has covered, and logs its repairs.</summary>
     private void RecordFinished(
         ComparisonStart start,
-        IEnumerable<(long Partition, long SetVersion)> partitions,
+        IEnumerable<(long Partition, long ReplicaSetVersion)> partitions,
         ComparisonResult result
     )
     {
         var endedAt = services.Time.GetTimestamp();
-        foreach (var (partition, setVersion) in partitions)
+        foreach (var (partition, replicaSetVersion) in partitions)
         {
-            var finished = new FinishedComparison(start.Timestamp, endedAt, setVersion, start.Disk, result);
+            var finished = new FinishedComparison(start.Timestamp, endedAt, replicaSetVersion, start.Disk, result);
             start.Comparisons.Finished[partition] = finished;
         }
 
-        // A write that was acknowledged without a majority may have gone to a table that was already dropped. The other
-        // node still had the table when this comparison started, so the writes from before then were in time.
+        // This node tracks the writes that it acknowledged without a majority, in case their table was already dropped.
+        // The other node still had the table, so the writes from before this comparison need no more tracking.
         services.Isolated.ConfirmTableExisted(start.Table, start.ClockTime);
         if (result.Fetched + result.Sent > 0)
         {
@@ -177,7 +181,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// Whether a partition is to be compared with a node. A placed one is if both own it, and it is not moving: a move
     /// copies the rows. For a table that all voters store, the caller of <see cref="CompareDueAsync"/> decides.
     /// </summary>
-    private bool IsShared(string node, long partition)
+    private bool IsComparable(string node, long partition)
     {
         if (!StorageKeys.IsPlaced(partition))
         {
@@ -197,10 +201,9 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>
-    /// Whether the other node or this one no longer stores a partition, so that its last comparison is obsolete. This
-    /// is not the opposite of <c>IsShared</c>: both are false while a partition moves, if both nodes still store it.
+    /// Whether the other node or this one no longer stores a partition, so that its last comparison is obsolete.
     /// </summary>
-    private bool IsNoLongerShared(string node, long partition)
+    private bool HasLeftEitherNode(string node, long partition)
     {
         // For a table that all voters store, this node need not be a replica: a learner compares it to get its vote.
         var replicaSet = services.ReplicasOf(partition);
@@ -222,10 +225,13 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <param name="Node">The other node.</param>
     /// <param name="Table">The table's id.</param>
     /// <param name="Comparisons">
-    /// Where it will be recorded. If <see cref="Forget"/> discards this object meanwhile, it does not count.
+    /// Where it will be recorded. If <see cref="DiscardComparisons"/> discards this object meanwhile, it does not
+    /// count.
     /// </param>
     /// <param name="Timestamp">The monotonic time, for the schedule.</param>
-    /// <param name="Disk">The id of this node's disk, which is its replica's origin.</param>
+    /// <param name="Disk">
+    /// The id of this node's replica (<c>Origin</c>), which changes when it may have lost rows.
+    /// </param>
     /// <param name="ClockTime">The time of the clock that stamps writes.</param>
     private sealed record ComparisonStart(
         string Node,
@@ -241,7 +247,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// </summary>
     /// <param name="StartedAt">The timestamp of its start.</param>
     /// <param name="EndedAt">The timestamp of its end.</param>
-    /// <param name="SetVersion">
+    /// <param name="ReplicaSetVersion">
     /// The <see cref="ReplicaSet.Version"/> at its start: a number that rises when the partition's owners change. For a
     /// table that all voters store, it rises when the members change.
     /// </param>
@@ -250,7 +256,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     private sealed record FinishedComparison(
         long StartedAt,
         long EndedAt,
-        long SetVersion,
+        long ReplicaSetVersion,
         ulong Disk,
         ComparisonResult Result
     );

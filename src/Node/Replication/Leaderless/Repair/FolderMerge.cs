@@ -89,7 +89,8 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
     {
         var replica = await services.Local.OpenAsync(table.Created);
 
-        // The records name the current generation, because replicas reject a write from an old one.
+        // Replicas reject a record that was read before the last sweeps of tombstones. These records are that old, but
+        // the operator wants them, so they name the current sweep generation.
         var writes = page.Rows.Select(row =>
             ReplicaRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
         );

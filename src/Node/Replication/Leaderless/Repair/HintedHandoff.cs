@@ -41,7 +41,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     /// </summary>
     public void AddHint(string node, in ReplicaRequest write, bool isStoredLocally)
     {
-        if (node == services.Options.Node || !services.Gossip.Members.Contains(node))
+        if (node == services.Options.Node || !services.Gossip.MemberNames.Contains(node))
         {
             // The owners of a placed table's partition can still include a former disk of this node, or a former
             // member. That disk never returns, and the one that replaces it fetches all rows anyway.
@@ -149,7 +149,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     /// </summary>
     private bool TryFinish(string node, Hints hints)
     {
-        var isMember = services.Gossip.Members.Contains(node);
+        var isMember = services.Gossip.MemberNames.Contains(node);
         lock (_gate)
         {
             return (hints.Count == 0 || !isMember) && _deliveries.Remove(node);

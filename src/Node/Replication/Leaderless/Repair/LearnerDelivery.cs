@@ -4,9 +4,13 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Sends a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
-/// while it was unreachable may have the only copy of an acknowledged write.
+/// Copies a learner's rows to the voters, for the tables without a leader that all voters store. It runs after each
+/// start and each change of the members, in a job that <c>ReplicaMaintenance</c> starts for each voter.
 /// </summary>
+/// <remarks>
+/// For example, voter C is cut off, acknowledges a write with w=1, and meanwhile loses its vote. Reads now go only to
+/// the voters, so that write is invisible until C has delivered it.
+/// </remarks>
 internal sealed class LearnerDelivery(LeaderlessServices services)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>

@@ -46,7 +46,7 @@ internal sealed class LostTables(LeaderlessServices services, IStateMachine stor
         foreach (var table in TablesAheadOfLog)
         {
             await services.Local.DropLostAsync(table);
-            // Clear the cached layouts, which depend on the folder's tables.
+            // The cache of partition owners may still have the dropped table's, and its id will be reused.
             services.Layouts.Reset();
         }
 

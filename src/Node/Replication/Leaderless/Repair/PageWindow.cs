@@ -4,9 +4,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Limits how many pages are being compared with one node at once, as TCP's congestion window does. A page takes two
-/// round trips, so many must overlap to fill a long link. The limit (the width) rises by one for each page that ends in
-/// time, and falls by one for each that has queued for the link or a disk. So the pages' memory follows what the link
-/// carries, whatever the size of the rows. Thread-safe.
+/// round trips, so many must overlap to fill a long link: a connection with a long round trip. The limit (the width)
+/// rises by one for each page that ends in time, and falls by one for each that has queued for the link or a disk. So
+/// the pages' memory follows what the link carries, whatever the size of the rows. Thread-safe.
 /// </summary>
 /// <param name="roundTrip">Returns the duration of the quickest recent call to the node.</param>
 /// <param name="time">Measures the pages.</param>
@@ -28,7 +28,8 @@ internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
     private int _width;
     private int _pagesInFlight;
 
-    // Since the window was last empty. The current one would not do: on a full link, every recent call has queued.
+    // The shortest round trip since the window was last empty. The current round trip is no good baseline, because on a
+    // saturated link it includes the time in queues.
     private TimeSpan _shortestRoundTrip;
 
     /// <summary>Whether a single comparison should have several pages in flight.</summary>

@@ -45,9 +45,9 @@ internal sealed partial class ReplicaAdmin
     }
 
     /// <summary>
-    /// Abandons the disks that do not respond, so that they set their rows aside if they return
-    /// (<see cref="AbandonedRows"/>). That is not needed if the others are certain to have every write that a majority
-    /// acknowledged.
+    /// Abandons the disks that do not respond: if one returns, its node moves its rows to a file instead of merging
+    /// them (<see cref="AbandonedRows"/>). That is not needed if the responding replicas are certain to have every
+    /// write that a majority acknowledged.
     /// </summary>
     private async Task AbandonSilentDisksAsync(
         Table table,

@@ -11,8 +11,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// finds open conflicts. <c>table.Created</c>, the revision that created a table, serves as its id.
 /// </summary>
 /// <remarks>
-/// The code here is for tables that all voters store, and <c>placed</c> does the same for placed tables. <c>server</c>
-/// sends requests to any replica, including this node's, and returns null if one of them fails.
+/// The code here is for tables that all voters store. <c>placed</c> does the same for placed tables, whose partitions
+/// are each stored on only some members. <c>server</c> sends requests to any replica, including this node's, and
+/// returns null if one of them fails.
 /// </remarks>
 internal sealed partial class ReplicaAdmin(
     LeaderlessServices services,
@@ -135,7 +136,7 @@ internal sealed partial class ReplicaAdmin(
     /// </summary>
     private ImmutableArray<string> NodesOf(Table table) =>
         Partitions.IsPlaced(table)
-            ? services.Gossip.Members.Sort(StringComparer.Ordinal)
+            ? services.Gossip.MemberNames.Sort(StringComparer.Ordinal)
             : services.Gossip.Membership.Nodes;
 
     /// <summary>

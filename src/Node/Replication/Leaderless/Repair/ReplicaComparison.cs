@@ -13,12 +13,20 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// For example, this replica has the rows a, b and c, and the other has a, a newer b, and d. Then b and d are
 /// "differing": they are fetched and merged here. And c is "local only": it is sent.
+/// <para>
+/// Normally the pages are compared one after the other. On a long link (a connection with a long round trip), several
+/// are in flight at once, as many as the <see cref="PageWindow"/> allows. Each row that is sent names the generation
+/// (the counter of tombstone sweeps) from before it was read. If the row is deleted and its tombstone removed while it
+/// is in transit, the receiver rejects it by that old generation.
+/// </para>
 /// </remarks>
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="node">The other node.</param>
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
 internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
+    private const ulong AnyDisk = 0;
+
     private readonly PageWindow _window = services.Peers.WindowTo(node);
 
     // Guards the changes of _total by pages that overlap.
@@ -33,8 +41,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public bool FetchesUnknownRows { get; init; } = true;
 
     /// <summary>
-    /// The disk id that the other node must respond with; 0 for any. A node that has lost its disk has another id, and
-    /// its empty replica must not pass for the owner's.
+    /// The disk id that the other node must respond with, or <see cref="AnyDisk"/>. A node that has lost its disk has
+    /// another id, and its empty replica must not pass for the owner's.
     /// </summary>
     public ulong Disk { get; init; }
 
@@ -42,7 +50,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// If set, the comparison stops when the partition's owners change, so that <see cref="ReplicaSet.Version"/>
     /// differs from this value.
     /// </summary>
-    public long? SetVersion { get; init; }
+    public long? ReplicaSetVersion { get; init; }
 
     /// <summary>
     /// Compares a partition page by page, and gives each replica the rows that it lacks. On a long link the pages
@@ -51,14 +59,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition));
-        if (!await FinishPendingWritesAsync(partition, stop) || MustStop(partition, SetVersion))
+        if (!await FinishPendingWritesAsync(partition, stop) || MustStop(partition, ReplicaSetVersion))
         {
             return _total;
         }
 
-        // The ranges and the pages in flight together are what remains of the partition. A page hands back the rest of
-        // its range in Remaining when it ends. On a long link, the part after the local page can't wait that long, so
-        // ComparePageAsync adds that part to the queue itself, and leaves it out of Remaining.
+        // What is left to do: the key ranges that are not started, and the pages in flight. Starting a range compares
+        // its first page, and the rest of the range comes back to the queue. That normally happens when the page ends
+        // (ComparedPage.Remaining). On a long link ComparePageAsync queues it at once, so that pages overlap.
         var ranges = new Queue<StorageKeyRange>([StorageKeyRange.Of(partition)]);
         var pages = new Queue<Task<ComparedPage?>>();
         try
@@ -97,8 +105,9 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>
-    /// Compares as many small partitions of a placed table as fit into one page, so that an empty or small table takes
-    /// one request. <c>FetchesUnknownRows</c> and the property <c>SetVersion</c> apply only to <c>RunAsync</c>.
+    /// Compares as many small partitions of a placed table (one with many partitions) as fit into one page, so that an
+    /// empty or small table takes one request. The properties <c>FetchesUnknownRows</c> and <c>ReplicaSetVersion</c>
+    /// apply only to <c>RunAsync</c>.
     /// </summary>
     /// <param name="partitions">
     /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
@@ -109,7 +118,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// large, or the comparison has to stop.
     /// </returns>
     public async Task<(int Count, ComparisonResult Result)> RunSmallAsync(
-        IReadOnlyList<(long Partition, long SetVersion)> partitions,
+        IReadOnlyList<(long Partition, long ReplicaSetVersion)> partitions,
         CancellationToken stop
     )
     {
@@ -120,15 +129,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        if (partitions.Any(entry => MustStop(entry.Partition, entry.SetVersion)))
+        if (partitions.Any(entry => MustStop(entry.Partition, entry.ReplicaSetVersion)))
         {
             return (0, _total);
         }
 
-        // As in ComparePageAsync, the generation is taken before the page is read. Two of its steps are missing here:
-        // - LowerCompleteness, because a placed partition always reports Complete.
-        // - MustStop after the response. Callers record the result under the owners' version from before the page, so a
-        // change of the owners voids it. Only the next call checks again whether this disk was abandoned.
+        // The generation must be from before the rows are read. Unlike ComparePageAsync, this ignores the response's
+        // completeness, which is always Complete for a placed table. Nor does it check the owners again: callers record
+        // the result under the owners' earlier version, so a change voids it.
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
@@ -174,9 +182,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     {
         try
         {
-            // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows.
-            // If a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row
-            // by that old generation.
+            // The generation must be from before the rows are read.
             var generation = services.Gossip.State.Generation;
             var page = ReplicaPage.Read(replica, range);
             var isLinkLong = _window.IsLinkLong;
@@ -187,7 +193,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             }
 
             var responses = await RequestAsync([page.ToCompareRequest()], stop);
-            if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), SetVersion))
+            if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), ReplicaSetVersion))
             {
                 return null;
             }
@@ -203,10 +209,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             // The rest may be many pages on the other node, as when this replica is empty. To overlap those on a long
             // link, ask where they end. With no request or no response, the rest stays one range.
             var rest = range.After(covered.Range);
-            var splitting = RequestAsync(
-                isLinkLong && FetchesUnknownRows && !rest.IsEmpty ? [ReplicaPage.ToSplitRequest(rest)] : [],
-                stop
-            );
+            var shouldSplit = isLinkLong && FetchesUnknownRows && !rest.IsEmpty;
+            var splitting = RequestAsync(shouldSplit ? [ReplicaPage.ToSplitRequest(rest)] : [], stop);
             LowerCompleteness(response.Completeness);
             var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
             if (exchanged is not { } fetchedBytes)
@@ -243,16 +247,20 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// Whether the partition's owners have changed, or its table has continued without this node's disk
     /// (<c>--accept-loss</c>), whose rows must then not spread.
     /// </summary>
-    private bool MustStop(long partition, long? setVersion)
+    private bool MustStop(long partition, long? replicaSetVersion)
     {
-        var haveOwnersChanged = setVersion is not null && services.ReplicasOf(partition).Version != setVersion;
+        var haveOwnersChanged =
+            replicaSetVersion is not null && services.ReplicasOf(partition).Version != replicaSetVersion;
         return haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition));
     }
 
     private Task PaceAsync(long bytes, CancellationToken stop) =>
         rateLimit?.PaceAsync(bytes, stop) ?? Task.CompletedTask;
 
-    /// <summary>Without unknown rows to fetch, the work starts at this replica's next row, if there is one.</summary>
+    /// <summary>
+    /// If only this replica's own rows matter, skips ahead to the next of them in a range. The result is empty if there
+    /// is none.
+    /// </summary>
     private StorageKeyRange NarrowToWork(LocalReplica replica, StorageKeyRange range)
     {
         if (FetchesUnknownRows || range.IsEmpty)
@@ -358,7 +366,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return null;
         }
 
-        var isExpectedDisk = Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk);
+        var isExpectedDisk = Disk == AnyDisk || Array.TrueForAll(responses, response => response.Disk == Disk);
         return isExpectedDisk ? responses : null;
     }
 

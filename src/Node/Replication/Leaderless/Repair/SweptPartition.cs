@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// A partition that a pass of <see cref="TombstoneSweep"/> is sweeping, as it was when the pass reached it.
+/// A partition as <see cref="TombstoneSweep"/> found it in its current pass. The sweep removes the tombstones of
+/// deleted rows from all replicas. This decides which node does that for a row, and how the next pass recognizes a
+/// tombstone. A placed table has many partitions, each stored by some members (its owners). Any other table is one
+/// partition, which all voters store.
 /// </summary>
 /// <param name="Members">The members at the start of the pass.</param>
 /// <param name="Partition">The partition's id.</param>
@@ -15,7 +18,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </param>
 internal sealed record SweptPartition(ReplicaNodes Members, long Partition, ReplicaSet ReplicaSet, bool RejectsRequests)
 {
-    /// <summary>Keeps small changes of the two counters in a fingerprint from cancelling each other out.</summary>
+    /// <summary>
+    /// A fingerprint combines two version numbers by XOR. One is shifted, or equal changes of both would cancel out.
+    /// </summary>
     private const int ConfigurationShift = 24;
 
     /// <summary>Whether this node is the one that removes a tombstone from all replicas.</summary>
@@ -35,7 +40,8 @@ internal sealed record SweptPartition(ReplicaNodes Members, long Partition, Repl
     /// <summary>
     /// The hash by which the next pass recognizes a tombstone. A tombstone is removed only if two passes in a row find
     /// it on all replicas. For a placed partition, the hash also covers the versions of the owners and of the members,
-    /// so that the two passes start over when either changes.
+    /// because a new owner or member may have an old copy of the row. After such a change, the hash differs, and two
+    /// more passes are needed.
     /// </summary>
     public ulong FingerprintOf(StoredReplicaRow row) =>
         ReplicaPage.HashOf(row)

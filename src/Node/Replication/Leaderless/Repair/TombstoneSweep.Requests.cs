@@ -3,17 +3,21 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The requests of a sweep to the other members. A sweep makes passes over the tombstones. Each pass ends by raising
-/// the generation, a counter that all members share, and the next pass removes the tombstones that were on all
-/// replicas by then. In <see cref="ReplicaNodes"/>, <c>Nodes</c> are the voters, and <c>Configuration</c> changes
-/// whenever the members do. <c>server.RequestAsync</c> returns null if a request fails or is rejected.
+/// The class removes the tombstones of deleted rows in passes, and this part sends its requests to the members. Each
+/// pass ends by raising the generation, a counter that all members share, to <c>_lastPassGeneration</c>. The next pass
+/// removes the tombstones that were on all replicas by then.
+/// <para>
+/// A placed table is split into partitions, each stored by some members, its owners (<c>ReplicaSet</c>). Any other
+/// table is stored by all voters. In <see cref="ReplicaNodes"/>, <c>Nodes</c> are the voters, and <c>Configuration</c>
+/// changes whenever the members do. <c>server.RequestAsync</c> returns null if a request fails or is rejected.
+/// </para>
 /// </content>
 internal sealed partial class TombstoneSweep
 {
     /// <summary>
-    /// Whether the members that do not own a partition have had no hinted rows of it (rows kept for its owners) since
-    /// the last pass. They get no tombstones, so such a row could bring a deleted one back. Having none now is not
-    /// enough: one that was delivered since may still be in flight.
+    /// Whether no member outside a partition's owners has had rows of it since the last pass. Such hinted rows are kept
+    /// for an unreachable owner, and get no tombstones. So delivering one after the tombstone is gone would bring a
+    /// deleted row back. Having none now is not enough: one that was sent since may still be in flight.
     /// </summary>
     private async Task<bool> HadNoHintedRowsAsync(SweptPartition swept, CancellationToken stop)
     {
@@ -40,7 +44,7 @@ internal sealed partial class TombstoneSweep
         // pass ended by starting generation 8 (_lastPassGeneration), 7 is safe, and 8 is not.
         return Array.TrueForAll(
             responses,
-            reply => reply is not null && new HintedRowsReply(reply[1]).HasHadNoneSince(_lastPassGeneration)
+            reply => reply is not null && new HintedRowsReply(reply[1]).HasHadNoRowsSince(_lastPassGeneration)
         );
     }
 
@@ -90,8 +94,8 @@ internal sealed partial class TombstoneSweep
             return await SendToMembersAsync(members, requests, stop, keepsRecords);
         }
 
-        // Only a placed partition's first owner sweeps it, so going backward makes this node the last. After a failure,
-        // it then still has the tombstones that remain elsewhere, and sweeps them again.
+        // This node is the first owner, because only that one sweeps a placed partition. Go backward, so that it
+        // removes its own tombstones last. After a failure it then still has them, and the next pass tries again.
         var responses = new List<ReplicaResponse[]>();
         for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {

@@ -8,20 +8,23 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Removes the tombstones of deleted and expired rows, without letting an old version return. It relies on generations:
-/// a counter that only sweeps raise. Each write between replicas names the generation in which its record was read.
-/// <para>A tombstone is removed in two passes. The first sends it to every replica, remembers its fingerprint (a hash),
-/// and then starts a new generation. The second makes all members reject records that were read before that generation,
-/// and removes the tombstone if it is unchanged. So no older version is left on a disk or in flight, however long it
-/// was delayed. An absent member delays all this.</para>
-/// <para>Each call of <see cref="RunAsync"/> is the second pass for the tombstones that the last call remembered, and
-/// the first for the others. <see cref="SweptPartition"/> says which node sweeps which tombstone, and
-/// TombstoneSweep.Requests.cs has the requests to the other members.</para>
+/// Removes the tombstones of deleted and expired rows from all replicas, without letting an old version return.
 /// </summary>
 /// <remarks>
-/// For example, a row is deleted in generation 7, while a repair with its old value is delayed in the network. The
-/// first pass gives every member the tombstone, and starts generation 8. The second raises the minimum generation to 8,
-/// and removes the tombstone. When the repair arrives, it names generation 7, and is rejected.
+/// A tombstone may go only when no older version of its row is left, on a disk or in a delayed message. Delayed
+/// messages are stopped by the generation, a counter that all members share and only sweeps raise. Each write between
+/// replicas names the generation in which its record was read, and is rejected if that is below a minimum. So a
+/// tombstone takes two passes. For a row that was deleted in generation 7:
+/// <list type="number">
+/// <item>The first pass sends the tombstone to every replica, remembers its hash (fingerprint), and then starts
+/// generation 8.</item>
+/// <item>The second pass makes 8 the minimum on all members, and removes the tombstone if it is unchanged. A delayed
+/// repair with the row's old value names generation 7, and is rejected.</item>
+/// </list>
+/// Each call of <see cref="RunAsync"/> is the second pass for the tombstones that the last call remembered, and the
+/// first for the others. Both need every member to respond. A placed table is split into partitions, each stored by
+/// some members, its owners. Any other table is one partition, which all voters store. <see cref="SweptPartition"/>
+/// says which replica sweeps a tombstone, and TombstoneSweep.Requests.cs sends the requests.
 /// </remarks>
 internal sealed partial class TombstoneSweep(LeaderlessServices services, ReplicaServer server)
 {
@@ -75,8 +78,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         if (pass.AreAllReachable)
         {
             pass.Fingerprints.Sort();
-            // Start a generation even without tombstones, because generations also reveal rollbacks: Gossip treats a
-            // folder whose generation is below the minimum as rolled back.
+            // Start a generation even without tombstones. A node whose folder has a generation below the minimum knows
+            // from it that the folder is an old copy.
             var isStarted = await StartGenerationAsync(members, tableForPings, stop);
             _lastPassFingerprints = isStarted ? pass.Fingerprints : [];
         }
@@ -90,7 +93,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // A placed partition is not swept while its table rejects requests, as until a restore has loaded its rows.
         var rejectsRequests = services.CheckRequest(table, options: default) is not null;
         var swept = new SweptPartition(pass.Members, partition, replicaSet, rejectsRequests);
-        var isStoredHere = replicaSet.LocalIndex >= 0;
+        var isStoredHere = replicaSet.IncludesThisNode;
         var unscanned = StorageKeyRange.Of(partition);
         while (isStoredHere && !unscanned.IsEmpty)
         {
@@ -169,8 +172,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             .ToList();
 
     /// <summary>
-    /// Whether disks from before a recovery may still rejoin, with rows that only the tombstones keep from returning.
-    /// They count as unreachable members until an operator ends the wait by resuming the moves of partitions.
+    /// Whether the cluster was recovered from one node, and its other nodes may still rejoin with their old rows. The
+    /// tombstones must stay for those, so they count as unreachable members until an operator runs <c>raftctl placement
+    /// resume</c>.
     /// </summary>
     private bool AwaitsFormerDisks() =>
         services.Tables.Placed.Any(table =>
@@ -265,9 +269,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 mayRemove && WasSentByLastPass(swept, row) && NoReplicaHasOtherRecord(responses, rowIndex);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } withoutColumns)
             {
-                // In a table that merges by columns, a tombstone still has the row's old columns (WithoutColumns is
-                // null if it has none). Say replica A has removed it, B has not yet, and a client recreates the row on
-                // A: a merge with B could add the old columns. So strip them now, and remove it in the next pass.
+                // In a table that merges concurrent writes by column, a tombstone still has the row's old columns.
+                // Replicas remove it at different moments, so a row that is recreated on one could merge with the old
+                // columns on another. So strip the columns now, and remove the tombstone in the next pass.
                 requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, generation));
                 fingerprints.Add(swept.FingerprintOf(row with { Record = withoutColumns }));
             }

@@ -3,8 +3,9 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Prepares this node's replica for a change of its vote, at the leader's request. Before it gains a vote, it must
-/// fetch the rows from a majority. Before it loses one, it must deliver its rows to a majority.
+/// Prepares this node's replica for a change of its vote, at the leader's request. The voters are the replicas of a
+/// table without a leader that is not split into partitions. So before this node gains a vote, it must fetch the rows
+/// from a majority. Before it loses one, it must deliver its rows to a majority.
 /// </summary>
 /// <remarks>
 /// For example, a write with w=1 is only on node C, which is to be removed. The leader asks C again and again whether
@@ -56,10 +57,10 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy an
     /// </summary>
     private void Start(ReplicaNodes members)
     {
-        // Publish the change first, with a time that lets no comparison count, and only then read the clock. That way
-        // no write that is only on this disk is missed:
+        // Publish the change first, with a time that lets no comparison count, and only then read the clock. Take a
+        // write that reaches only this disk:
         // - If it ends before the change is published, the comparisons that count start after it, and find it.
-        // - If it ends later, its coordinator sees IsPending, and copies it to a second replica or calls Reset.
+        // - If it ends later, LeaderlessRows sees IsPending, and copies it to a second replica or calls Reset.
         _pending = new PendingChange(
             members.Configuration,
             ComparisonsCountFrom: long.MaxValue,

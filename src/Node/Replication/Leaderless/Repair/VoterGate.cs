@@ -16,7 +16,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The second condition is needed because the majorities before and after one change overlap, but those across two
 /// changes need not. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be
 /// a majority without it. <c>ReplicaGate</c> calls <c>PrepareAsync</c> before a change of the voters, and
-/// <c>PrepareRemovalAsync</c> before the removal of a live learner. <c>LeavingGate</c> protects the placed tables.
+/// <c>PrepareRemovalAsync</c> before the removal of a live learner. <c>LeavingGate</c> protects the placed tables,
+/// which are stored on only some members.
 /// </remarks>
 internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {

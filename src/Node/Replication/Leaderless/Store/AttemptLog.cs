@@ -29,7 +29,8 @@ internal enum AttemptTrace : byte
 /// <para>
 /// All attempts of a write have the same <c>WriteId</c>. An attempt's <c>AgeMs</c> is how long after the first attempt
 /// the client sent it, so a later attempt has a greater age. The read phase calls <c>TryRecordRead</c>, and a retry
-/// calls <c>Announce</c> before that. A restart keeps only the retries, so the horizon begins with the process.
+/// calls <c>Announce</c> before that. Only the retries are stored on disk. The reads are in memory, so after a restart
+/// the log reports older attempts as unknown.
 /// </para>
 /// </remarks>
 internal sealed class AttemptLog(TimeProvider time)
@@ -61,10 +62,10 @@ internal sealed class AttemptLog(TimeProvider time)
     private long _readsSince = time.GetTimestamp();
 
     /// <summary>
-    /// The horizon: the timestamp since which this log has every read, and the replicas and quorums have not changed.
-    /// For a write that was first attempted before it, a missing entry proves nothing.
+    /// The timestamp since which this log has every read, and the replicas and quorums have not changed. For a write
+    /// that was first attempted before it, a missing entry proves nothing.
     /// </summary>
-    private long _horizon = time.GetTimestamp();
+    private long _completeSince = time.GetTimestamp();
 
     private bool _hasUnsavedRetries;
 
@@ -91,7 +92,9 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Whether a later attempt of the same write was announced. The coordinator checks this too.</summary>
+    /// <summary>
+    /// Whether a later attempt of the same write was announced. The node that runs the write checks this too.
+    /// </summary>
     public bool IsSuperseded(WriteAttempt attempt)
     {
         lock (_gate)
@@ -120,7 +123,7 @@ internal sealed class AttemptLog(TimeProvider time)
             _hasUnsavedRetries = true;
 
             // For example, a log that covers the last 5 s can't tell whether an attempt read the row 8 s ago.
-            var msCoveredByLog = time.GetElapsedTime(_horizon).TotalMilliseconds;
+            var msCoveredByLog = time.GetElapsedTime(_completeSince).TotalMilliseconds;
             if (msCoveredByLog < msSinceFirstAttempt)
             {
                 return Respond(AttemptTrace.Unknown, state: 0);
@@ -136,11 +139,11 @@ internal sealed class AttemptLog(TimeProvider time)
     /// Called when the replicas or quorums change: earlier attempts may have read other replicas, so nothing is known
     /// about them.
     /// </summary>
-    public void ResetHorizon()
+    public void MarkEarlierAttemptsUnknown()
     {
         lock (_gate)
         {
-            _horizon = time.GetTimestamp();
+            _completeSince = time.GetTimestamp();
         }
     }
 
@@ -187,14 +190,14 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Discards the older dictionary of reads, and moves the horizon past it.</summary>
+    /// <summary>Discards the older dictionary of reads, so that the log no longer covers their time.</summary>
     private void RotateReads()
     {
-        // Only the reads since _readsSince remain, unless the older dictionary is still empty, so that none is lost.
-        // ResetHorizon may have moved the horizon further already.
+        // If the older dictionary has entries, they are lost now, and only the reads since _readsSince remain. A change
+        // of the replicas may have set a later time already.
         if (_olderReads.Count > 0)
         {
-            _horizon = Math.Max(_horizon, _readsSince);
+            _completeSince = Math.Max(_completeSince, _readsSince);
         }
 
         var emptied = _olderReads;

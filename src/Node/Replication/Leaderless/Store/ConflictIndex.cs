@@ -10,10 +10,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// for each request instead. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Until <see cref="Fill"/> has scanned a partition, the index has only its conflicts from recent writes. Afterwards
-/// the index has all of them, because the writer thread calls <see cref="Update"/> for each changed row. The exception
-/// is an overflowed partition, scanned or not: one of its rows did not fit. When the index is half empty again, all
-/// overflowed partitions become unscanned, and <c>ReplicaMaintenance</c> has them scanned again.
+/// The replica's writer calls <see cref="Update"/> for each changed row. What the index knows of a partition depends on
+/// two sets:
+/// <list type="bullet">
+/// <item>Not in <c>_scanned</c>: it has only the conflicts from recent writes. <see cref="Fill"/> adds the rest.</item>
+/// <item>In <c>_scanned</c>, and not in <c>_overflowed</c>: it has all conflicts.</item>
+/// <item>In <c>_overflowed</c>: a row did not fit. Once the index is half empty again, the partition leaves both sets,
+/// and <c>ReplicaMaintenance</c> has it scanned again.</item>
+/// </list>
 /// </remarks>
 internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 {

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Frees the values of expired rows in this node's replica, and leaves tombstones. The tombstone sweep calls it once a
-/// majority has responded with its clocks. Removing a tombstone, in contrast, needs every member.
+/// Frees the values of expired rows in this node's replica, and leaves tombstones. <c>TombstoneSweep</c> calls it with
+/// the rows that have expired even by the slowest clock among a majority of the voters. So space is freed while a
+/// member is down, although the tombstones themselves can't be removed then.
 /// </summary>
 internal static class ExpiredValues
 {
@@ -36,8 +37,9 @@ internal static class ExpiredValues
     }
 
     /// <summary>
-    /// Returns the record without values, or null for no change. A row with merged columns keeps them until all members
-    /// know that it is dead, because a concurrent update would need them.
+    /// Returns the record without values, or null for no change. A row of a table that merges concurrent writes column
+    /// by column (<c>Merged</c>) is left alone: a concurrent update on another replica could still revive it, and would
+    /// need its columns.
     /// </summary>
     private static byte[]? TombstoneOf(RowVersions row, ConflictRule rule)
     {

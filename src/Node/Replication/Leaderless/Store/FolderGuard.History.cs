@@ -3,20 +3,22 @@ using System.Collections.Concurrent;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class checks that this node's replica folder is the one that the cluster knows. This part adopts a folder from a
-/// former history of the cluster: one from before a recovery or a restore. A table's id is the revision that created
-/// it, and the new history reuses the revisions after the fork, the last one that both share. So the folder must drop
-/// its later tables, or their rows would show up in other tables. <c>local</c> opens the folder, and <c>gossip</c>
-/// knows whether it awaits adoption.
+/// The class checks that this node's replica folder is the one that the cluster knows. This part adopts a folder from
+/// before a recovery or a restore: it drops the tables that the cluster no longer has, and then lets the folder serve.
 /// <para>
-/// For example, the cluster is recovered at revision 100, and a folder has the tables 80 and 110. It keeps 80, and
-/// drops 110. It learns the fork from the cluster's lineage, the list of its former histories, which the other nodes
-/// send in their frames. <c>nodes.HistoryId</c> is the id of the current history, from this node's Raft log.
+/// For example, the cluster is recovered from a node that had reached revision 100. This folder has the tables 80 and
+/// 110, where a table's id is the revision that created it. The recovered cluster will use revision 110 again, perhaps
+/// for another table. So the folder keeps table 80, and drops table 110.
 /// </para>
-/// <para>
-/// An older release, below, is one before 0.4.0. Those record no lineage, and may leave the former history's id in a
-/// folder after a recovery. So <c>IsHistoryReliable</c> is false for the metadata that they wrote.
-/// </para>
+/// <list type="bullet">
+/// <item>A history is the cluster's log between two recoveries. <c>nodes.HistoryId</c> is the current one's id.</item>
+/// <item>The fork is the last revision that the folder's history shares with the current one: 100 above.</item>
+/// <item>The lineage lists the former histories with their forks. Other nodes send it in their frames
+/// (messages).</item>
+/// <item>An older release is one before 0.4.0. It records no lineage, and may leave the former history's id in a folder
+/// after a recovery. <c>IsHistoryReliable</c> is false for the metadata that it wrote.</item>
+/// </list>
+/// <c>local</c> opens the folder, and <c>gossip.FormerHistory</c> is the folder's metadata while it awaits adoption.
 /// </content>
 internal sealed partial class FolderGuard
 {
@@ -53,8 +55,8 @@ internal sealed partial class FolderGuard
     private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
-    /// The fork of a folder that was set aside, and whose rows an operator wants merged back. Only its tables up to the
-    /// fork are merged. If the fork is unknown, no table is.
+    /// Finds the fork for <c>FolderMerge</c>, which merges the rows of an old folder back into the cluster at an
+    /// operator's request. Only the tables up to the fork are merged, and none if the fork is unknown.
     /// </summary>
     public long LastSharedRevision(LocalReplica aside)
     {
@@ -126,9 +128,9 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// Whether a mark (how far this replica once reported to have written) is from a run before the cluster was
-    /// recovered from this folder. Later runs have higher ids. Such a mark must not count as a rollback: the operator
-    /// has accepted the loss of what the folder lacked, and no other voter was left to refill it.
+    /// Whether a mark (how far this replica once reported to have written) is from before the cluster was recovered
+    /// from this very folder. A run is one opening of the folder, and later runs have higher ids. The folder may be
+    /// behind such a mark, but that is no rollback to repair: the operator chose this folder, with what it lacks.
     /// </summary>
     private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
         replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
@@ -145,9 +147,8 @@ internal sealed partial class FolderGuard
 
     /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
     /// <param name="hasRunHere">
-    /// Whether this node has served the folder's tables, so that it was not copied here from elsewhere. This is the
-    /// substitute for a history id that is not reliable. For the open folder, <c>WasServedByOlderRelease</c> also
-    /// requires that no newer release has served the current history on this node.
+    /// Whether this node has served the folder's tables, so that the folder was not copied here from elsewhere. It
+    /// matters only for a folder of an older release, whose history id proves nothing.
     /// </param>
     /// <returns>Null while the fork is unknown.</returns>
     private long? FindFork(FolderMetadata metadata, bool hasRunHere)
@@ -174,7 +175,8 @@ internal sealed partial class FolderGuard
     {
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
-            // Here the id equals the cluster id, so only a table shows that it is final.
+            // The history id equals the cluster id, which may still be the placeholder of an empty log. Wait until the
+            // log has brought a table.
             return tables.Leaderless.Count > 0 ? SharesAll : null;
         }
 
@@ -189,9 +191,10 @@ internal sealed partial class FolderGuard
         !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId;
 
     /// <summary>
-    /// The cluster was recovered, but this node knows no lineage. Either it has yet to receive one, or an older release
-    /// did the recovery and recorded none. The latter is assumed once such a node has sent a frame, or every other
-    /// voter has sent one without a lineage. The folder then keeps all its tables.
+    /// Finds the fork in a recovered cluster whose lineage this node does not know. Normally another node will send the
+    /// lineage, so the fork is unknown (null) for now. But if an older release did the recovery, there is no lineage,
+    /// and the folder keeps all its tables. That is assumed once a node of an older release has sent a frame, or every
+    /// other voter has sent one without a lineage.
     /// </summary>
     private long? FindForkWithoutLineage()
     {

@@ -11,9 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// It serves nothing until it is adopted: FolderGuard.History.cs drops its tables that the new history lacks.</item>
 /// <item>It was rolled back so far that it has missed deletes whose tombstones the others have forgotten. It could
 /// bring rows back, so the node ends, and sets the folder aside at its next start.</item>
-/// <item>It was rolled back a little, and lacks writes that it acknowledged. It keeps its rows, but continues under a
-/// new disk id, and counts for no read until it is refilled. Marks reveal this: each node tells the others how far it
-/// has written, and they send that back.</item>
+/// <item>It was rolled back a little, and lacks writes that it acknowledged. It keeps its rows, but gets a new disk id,
+/// so that it counts for no read until the others have refilled it. Each frame tells the receiver how far the sender
+/// has written (its mark), and repeats the receiver's last mark. A folder that is behind its own last mark was rolled
+/// back.</item>
 /// </list>
 /// </summary>
 /// <param name="nodes">The members, and the id of the cluster's current history.</param>
@@ -71,8 +72,8 @@ internal sealed partial class FolderGuard(
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
         }
 
-        // Case 2: the sender's tombstone sweeps are further than this folder has stored. Sweeps wait for every member,
-        // so the folder was rolled back past one. FailAsRolledBack does not return.
+        // Case 2: the cluster has removed tombstones in a sweep that this folder does not know of. A sweep waits until
+        // every member has stored it, so the folder is an old copy. FailAsRolledBack does not return.
         if (gossip.HasMissedDeletes(gossipState))
         {
             local.FailAsRolledBack("was rolled back to an older state, and could bring deleted rows back");
@@ -112,7 +113,7 @@ internal sealed partial class FolderGuard(
     }
 
     /// <summary>Writes the other members' marks to the disk.</summary>
-    public Task PersistAsync() => _peerMarks.PersistAsync(gossip.Members);
+    public Task PersistAsync() => _peerMarks.PersistAsync(gossip.MemberNames);
 
     /// <summary>
     /// Whether another node remembers a mark of this replica that the folder has not reached. If an operator has since

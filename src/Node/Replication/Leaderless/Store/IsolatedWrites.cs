@@ -25,7 +25,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
 
     /// <summary>Called by <c>WriteRound</c> once a write that needs no majority can no longer reach one.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
-    /// <param name="stampedAt">The write's stamp. A retry has that of its first attempt.</param>
+    /// <param name="stampedAt">The time that is stored with the row. A retry has that of its first attempt.</param>
     /// <param name="sentAt">When this node sent the write to the replicas.</param>
     public void Track(long table, long stampedAt, long sentAt)
     {

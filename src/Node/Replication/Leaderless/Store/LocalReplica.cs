@@ -35,7 +35,10 @@ internal sealed class LocalReplica : IAsyncDisposable
 
     public ReplicaIdentity Identity { get; }
 
-    /// <summary>The id of this disk, which is also the usual origin in the stamps of its writes.</summary>
+    /// <summary>
+    /// This replica's random id, which changes when it may have lost rows. Other nodes know it as the id of this disk,
+    /// and the versions that this node writes usually carry it as their writer id (origin).
+    /// </summary>
     public ulong Origin => Identity.Origin;
 
     public StoredTables Tables => _records.Tables;
@@ -44,6 +47,7 @@ internal sealed class LocalReplica : IAsyncDisposable
 
     public WriteCounts WriteCounts => _records.WriteCounts;
 
+    /// <summary>How much of its files is overwritten or removed data.</summary>
     public Garbage Garbage => _records.Garbage;
 
     /// <summary>Whether a new write should wait for <see cref="DrainAsync"/> first.</summary>
@@ -147,7 +151,9 @@ internal sealed class LocalReplica : IAsyncDisposable
         return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
     }
 
-    /// <summary>Queues a coordinator's change of a row. Unlike the methods below, it allocates no task.</summary>
+    /// <summary>
+    /// Queues a change of a row for a client's request. Unlike the methods below, it allocates no task.
+    /// </summary>
     /// <param name="onCompleted">Called on the writer's thread with whether the change is on disk.</param>
     /// <param name="bytes">How much memory the change holds while it waits, for <see cref="IsBacklogged"/>.</param>
     public void Write(ReplicaWrite write, Action<bool> onCompleted, int bytes = 0) =>
@@ -188,7 +194,7 @@ internal sealed class LocalReplica : IAsyncDisposable
     public Task StoreMetadataAsync(byte[] name, byte[] value) =>
         _writer.RunAsync(() => Files.StoreMetadata(name, value));
 
-    /// <summary>A table's stored layout; null for none.</summary>
+    /// <summary>A table's stored layout (the owners of its partitions); null for none.</summary>
     public byte[]? LayoutOf(long table) => Files.FindMetadata(MetadataKeys.LayoutOf(table));
 
     /// <summary>Replaces a table's layout on the disk, through the writer's queue.</summary>

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Handles a folder that is damaged or was rolled back. The node leaves a marker file in it, and ends. Its next start
-/// sets the folder aside (renames it), and creates an empty one, which the other replicas refill.
+/// The class opens this node's replica of the tables without a leader. This part handles a folder that is damaged, or
+/// was rolled back to an old copy. The node leaves a marker file in it, and ends. Its next start sets the folder aside
+/// (renames it), and creates an empty one, which the other replicas refill.
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
@@ -23,8 +24,9 @@ internal sealed partial class LocalReplicaManager
     private const string RolledBackName = "set-back";
 
     /// <summary>
-    /// Ends the node, so that its next start sets the folder aside and the others refill a new one. A folder of a
-    /// former history takes this way too if the rows that it must drop can't be saved.
+    /// Ends the node, so that its next start sets the folder aside and the others refill a new one. This is also the
+    /// last resort for a folder from before a recovery, if the rows of the tables that it must drop can't be saved to
+    /// files.
     /// </summary>
     public void FailAsRolledBack(string why)
     {

@@ -21,16 +21,17 @@ internal sealed partial class LocalReplicaManager
     public bool WasServedByOlderRelease { get; private set; }
 
     /// <summary>
-    /// Whether this node has served a folder's tables before, as opposed to the folder having been copied here. A crash
-    /// may have left an empty table unrecorded, so such a table does not count against it.
+    /// Whether a folder is this node's own, and was not copied here: the node has served at least one of its tables,
+    /// and each one that has rows. An empty table may be unlisted, after a crash just after it was added.
     /// </summary>
     public bool HasServed(LocalReplica replica) =>
         replica.Tables.States.Keys.Any(_servedTables.Has)
         && replica.Tables.States.Keys.All(table => _servedTables.Has(table) || !LostRows.HasRecords(replica, table));
 
     /// <summary>
-    /// Called by <c>Gossip</c> once the folder has stored this history's id. A release before 0.4.0 lists no history,
-    /// so the missing id is how the next opening detects <c>WasServedByOlderRelease</c>.
+    /// Notes outside the folder that this node has served the folder's tables in a history. <c>Gossip</c> calls this
+    /// once the folder has stored that history's id. A release before 0.4.0 writes no such note, which is how the next
+    /// opening recognizes a folder that one has run.
     /// </summary>
     public void RecordHistory(ulong history)
     {
@@ -38,7 +39,7 @@ internal sealed partial class LocalReplicaManager
         _servedTables.AddHistory(history);
     }
 
-    /// <summary>Stores the lineage (the histories from which the cluster was recovered) next to the folder.</summary>
+    /// <summary>Stores the cluster's lineage (its former histories, with their forks) next to the folder.</summary>
     public void SaveLineage(ReplicaLineage lineage)
     {
         try
@@ -56,9 +57,10 @@ internal sealed partial class LocalReplicaManager
     /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
     /// <remarks>
-    /// The list of served tables must follow. For example, the fork is 100, and the folder drops its tables 110 and
-    /// 120. The cluster has no table 110, so that id leaves the list, and a later table with it starts as new. But the
-    /// cluster has its own table 120, so that id stays listed, and the other replicas refill it.
+    /// A dropped id also leaves the list of served tables, unless the cluster has a table of its own with that id. For
+    /// example, the fork is 100, and the folder drops its tables 110 and 120. The cluster has no table 110, so that id
+    /// leaves the list, and a later table with it starts as new. But the cluster has its own table 120, so that id
+    /// stays listed, and the other replicas refill it.
     /// </remarks>
     /// <param name="fork">The last revision that the folder shares with the cluster.</param>
     /// <param name="isForkCertain">
@@ -86,8 +88,8 @@ internal sealed partial class LocalReplicaManager
     }
 
     /// <summary>
-    /// Drops a table that <c>LostTables</c> has found ahead of an up-to-date log, and saves its rows. The cluster has
-    /// no table with that id, so the id always leaves the list, unlike in <c>DropAfterAsync</c>.
+    /// Saves a table's rows and drops it, for <c>LostTables</c>. That has found that the cluster has not even reached
+    /// the table's revision. So the cluster has no table with this id, and the id leaves the list of served tables.
     /// </summary>
     public async Task DropLostAsync(long table)
     {

@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class opens this node's replica of the tables without a leader. This part completes a restore from a backup,
-/// which leaves the rows of those tables in a file of the data folder. The first opening imports that file, and makes
-/// this node the owner of all partitions.
+/// which leaves the rows of those tables in a file of the data folder. The first opening imports that file. A placed
+/// table is split into partitions, and its layout lists the disks that own each. The restored node has the only copy,
+/// so it becomes the owner of all partitions.
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
@@ -51,15 +52,18 @@ internal sealed partial class LocalReplicaManager
             .GetResult();
 
     /// <summary>
-    /// Stores layouts in which this disk owns every partition of the placed tables. They are of the new epoch, so the
-    /// leader finds them newer than those in the log, and commits them.
+    /// Stores layouts in which this disk owns every partition of the placed tables. A restore raises the cluster's
+    /// epoch, which is part of a layout's version. So the leader finds these layouts newer than the restored ones in
+    /// the log, and commits them.
     /// </summary>
     private void BecomeOnlyOwner(LocalReplica replica)
     {
         var marker = Path.Combine(options.Data, RowsLaterName);
 
-        // With a backup's time in its layout, a table rejects requests until that backup is loaded. 0 awaits none.
-        var awaitedBackup = File.Exists(marker) ? BitConverter.ToInt64(File.ReadAllBytes(marker)) : 0;
+        // With a backup's time in its layout, a table rejects requests until that backup is loaded.
+        var awaitedBackup = File.Exists(marker)
+            ? BitConverter.ToInt64(File.ReadAllBytes(marker))
+            : TableLayout.NoBackup;
         foreach (var table in definitions.Placed)
         {
             ImmutableArray<Disk> owners = [new Disk(options.Node, replica.Origin)];

@@ -9,10 +9,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// lost rows. Such a table is incomplete: it counts for no read until the other replicas have refilled it.
 /// </summary>
 /// <remarks>
-/// A table that the folder lacks is either new or lost. It is lost if this node has served it before
-/// (<see cref="ServedTables"/>). That list is gone too if the node has lost its complete data folder. Consensus then
-/// reports up to which revision the node may have had data (<see cref="IReplicaNodes.LostUpTo"/>). A table's id is the
-/// revision that created it, so with 100, for example, table 80 may be lost, and table 120 is new.
+/// A table that the folder lacks is either new, or lost with an earlier folder. There are two signs of a lost one:
+/// <list type="bullet">
+/// <item><see cref="ServedTables"/>, a file next to the folder, lists it as a table that this node has served.</item>
+/// <item>The node has lost that file too, with its complete data folder. Consensus then reports up to which revision it
+/// may have had data (<see cref="IReplicaNodes.LostUpTo"/>). A table's id is the revision that created it. So if that
+/// is 100, table 80 may be lost, and table 120 is new.</item>
+/// </list>
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
 /// that a recovery has lost, and Restore imports the rows of a backup.</para>
 /// </remarks>
@@ -93,8 +96,9 @@ internal sealed partial class LocalReplicaManager(
 
     /// <summary>
     /// Adds the tables that a lost disk of this node may have had to the list of served tables, so that they are still
-    /// known as lost after a restart, which resets <see cref="IReplicaNodes.LostUpTo"/>. Placed tables need no entry:
-    /// their layouts name the lost disk by its id, so the new one does not count in its place.
+    /// known as lost after a restart, which resets <see cref="IReplicaNodes.LostUpTo"/>. Only tables that all voters
+    /// store need this. The others assign their partitions to disks by id, so a new disk does not count in place of the
+    /// lost one.
     /// </summary>
     public void RecordLostTables() =>
         _servedTables.Add(
@@ -103,10 +107,11 @@ internal sealed partial class LocalReplicaManager(
 
     /// <summary>
     /// Completes when a table's drop is stored in the folder, so that the replica still rejects the table after a
-    /// crash. The Raft log may not show the drop then until there is a leader. The id 0 is no table, and is not stored:
-    /// requests that only probe a node use it.
+    /// crash. The Raft log may not show the drop then until there is a leader. Nothing is stored for
+    /// <see cref="ReplicaRequest.NoTable"/>.
     /// </summary>
-    public Task PersistDropAsync(long table) => table > 0 ? Open().RecordDropAsync(table) : Task.CompletedTask;
+    public Task PersistDropAsync(long table) =>
+        table > ReplicaRequest.NoTable ? Open().RecordDropAsync(table) : Task.CompletedTask;
 
     public async ValueTask DisposeAsync()
     {
@@ -152,9 +157,9 @@ internal sealed partial class LocalReplicaManager(
         Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
 
     /// <summary>
-    /// Whether the list of served tables has the folder's tables, but not the id of the cluster's current history. That
-    /// is the trace of a release before 0.4.0, which recorded that id neither in the list nor in the folder. The folder
-    /// may then only seem to be of a former history.
+    /// Whether this node has served the folder's tables, but has never noted the cluster's current history. A release
+    /// before 0.4.0 leaves that trace, because it did not record a recovery. The folder may then be up to date,
+    /// although it names a former history.
     /// </summary>
     private bool IsServedWithoutCurrentHistory(LocalReplica replica) =>
         !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
@@ -182,7 +187,7 @@ internal sealed partial class LocalReplicaManager(
         }
 
         // A learner (it has no index among the voters) receives no writes. Its replica has lost nothing, but may lack
-        // rows, so as a newcomer it counts only in reads of a majority.
+        // rows. Newcomer means that it counts only in reads of a majority, which include a replica that has them.
         var isLearner = nodes.Current.LocalIndex < 0;
         return isLearner ? Completeness.Newcomer : Completeness.Complete;
     }

@@ -94,7 +94,9 @@ internal static class ReplicaDump
     /// blocks until they are on disk, because it runs while the replica is opened, before any request is served.
     /// </summary>
     /// <param name="path">The file.</param>
-    /// <param name="placed">The placed tables, whose rows need other keys in a replica than in a backup.</param>
+    /// <param name="placed">
+    /// The tables that are split into partitions, whose rows need other keys in a replica than in a backup.
+    /// </param>
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Import(string path, LocalReplica replica, IReadOnlyList<Table> placed)
     {

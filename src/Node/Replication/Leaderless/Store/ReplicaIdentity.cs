@@ -5,14 +5,19 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// A replica's ids, and the metadata that detects a rollback of its folder. Each opening of the folder is a run. A mark
-/// says how far the replica has written: its disk (named by <see cref="Origin"/>), its run, and a position in its log.
-/// Other nodes remember the mark, and send it back to be checked.
+/// Keeps the ids of this node's replica, and detects that its folder was rolled back, as by a disk snapshot.
 /// </summary>
 /// <remarks>
-/// A position alone would not do. For example, run 1 writes up to 500, and the folder is then rolled back to 400. Run 2
-/// opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the loss, because in this
-/// folder run 1 ended at 400.
+/// <list type="bullet">
+/// <item>A disk is one lifetime of the replica, with the random id <see cref="Origin"/>. A replica that may have lost
+/// rows continues as a new disk (<c>Renew</c>), so that other nodes no longer count on what the old one had.</item>
+/// <item>A run is one opening of the folder. Later runs have higher ids.</item>
+/// <item>A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes
+/// remember the mark, and send it back. <c>FolderGuard</c> then calls <see cref="IsBehindMark"/>.</item>
+/// </list>
+/// A position alone would not reveal a rollback. For example, run 1 writes up to 500, and the folder is then rolled
+/// back to 400. Run 2 opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the
+/// loss, because in this folder run 1 ended at 400.
 /// </remarks>
 internal sealed class ReplicaIdentity(
     ReplicaFiles files,
@@ -30,14 +35,14 @@ internal sealed class ReplicaIdentity(
     private FolderRun[] _runs = [];
 
     /// <summary>
-    /// When this disk came into use, as a run id. The runs of this node's earlier disks have no higher id.
+    /// The run id at which this disk came into use. A run with a higher id is of this disk or a later one.
     /// </summary>
     private ulong _firstRunId;
 
     /// <summary>
-    /// This replica's random id, which has two uses: it identifies the disk, and it is the writer id in the stamps of
-    /// versions. A version claims that its writer has seen all its own earlier writes of the row. So the replica gets a
-    /// new id whenever it may have lost rows.
+    /// This replica's random id. It identifies the disk, and is also the writer id (origin) of the row versions that
+    /// this node writes. A version replaces all earlier ones with the same origin. A replica that has lost rows would
+    /// so replace versions that it has never seen, which is why it gets a new id.
     /// </summary>
     public ulong Origin { get; private set; }
 
@@ -159,9 +164,9 @@ internal sealed class ReplicaIdentity(
     }
 
     /// <summary>
-    /// The origin with which the replica stamps versions in a partition. A stamp claims that its writer has seen all
-    /// earlier writes of that origin to the row. That is no longer true once rows of the partition were removed here,
-    /// so it then gets a new origin, which <see cref="RecordRemovalAsync"/> stores.
+    /// The writer id for new versions in a partition: normally <see cref="Origin"/>. A node that has removed its rows
+    /// of a partition has lost them just as with a rollback. So <see cref="RecordRemovalAsync"/> gives that partition a
+    /// writer id of its own.
     /// </summary>
     public ulong OriginOf(long partition)
     {
@@ -178,8 +183,8 @@ internal sealed class ReplicaIdentity(
     }
 
     /// <summary>
-    /// The generation (the counter of tombstone sweeps) in which it last removed hinted rows of a partition; null for
-    /// never.
+    /// The generation (the counter of tombstone sweeps) of the last <see cref="RecordRemovalAsync"/> for a partition;
+    /// null if there was none.
     /// </summary>
     public long? LastRemovalGeneration(long partition) =>
         files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
@@ -187,8 +192,8 @@ internal sealed class ReplicaIdentity(
             : null;
 
     /// <summary>
-    /// Records that hinted rows of a partition (ones that this node does not own) are about to be removed, and
-    /// generates a new origin for it. The metadata is <c>origin:u64, generation:i64</c>.
+    /// Records that this node is about to remove rows of a partition, usually because it has delivered them to the
+    /// partition's owners, and generates a new writer id for it. The metadata is <c>origin:u64, generation:i64</c>.
     /// </summary>
     public Task RecordRemovalAsync(long partition, long generation) =>
         writer.RunAsync(() =>
@@ -213,7 +218,8 @@ internal sealed class ReplicaIdentity(
     {
         // For an unknown run, FindIndex gives -1, so the next one is the oldest.
         var next = Array.FindIndex(_runs, run => run.Id == runId) + 1;
-        return next < _runs.Length ? _runs[next].OpenedAt : records.LastRowWrite;
+        var isCurrentRun = next >= _runs.Length;
+        return isCurrentRun ? records.LastRowWrite : _runs[next].OpenedAt;
     }
 
     /// <summary>A new random id for a disk or a writer, in 8 bytes.</summary>
@@ -246,9 +252,8 @@ internal sealed class ReplicaIdentity(
     }
 
     /// <summary>
-    /// Adds new origins for a table's partitions to the entry. A partition usually stamps its writes with the replica's
-    /// origin, which the caller replaces. But one from which hinted rows were removed has an origin of its own, which
-    /// must be replaced too. Only such a partition has metadata: <c>origin:u64, generation:i64</c>.
+    /// Adds to the entry a new writer id for each of a table's partitions that has one of its own (see
+    /// <see cref="OriginOf"/>). Only such a partition has metadata: <c>origin:u64, generation:i64</c>.
     /// </summary>
     private void RenewPartitionOrigins(long table, ReplicaEntry entry)
     {

@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, a cluster is recovered from a node that had reached revision 100. Another node's folder has tables that
 /// were created at revisions 80 and 110. The first is still the cluster's. The second must be dropped, because the
 /// recovered cluster may create another table at revision 110.
+/// <para>
+/// A recovery builds the lineage with <c>Of</c> and <c>ForkedAt</c>, and replicas pass it on in their messages.
+/// <c>FolderGuard</c> then calls <c>LastSharedRevision</c> for a folder from an earlier history.
+/// </para>
 /// </remarks>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
@@ -39,8 +43,8 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     private const long SharesNothing = 0;
 
     /// <summary>
-    /// The last revision that a folder has in common with this history; 0 for none, and <see cref="long.MaxValue"/> for
-    /// all.
+    /// Finds a folder's fork: the last revision that it has in common with this history. That is
+    /// <see cref="SharesNothing"/> for a foreign folder, and <see cref="SharesAll"/> for a current one.
     /// </summary>
     /// <param name="metadata">The folder's metadata, with the id of the history in which it last ran.</param>
     /// <param name="hasRunHere">
@@ -76,9 +80,10 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     }
 
     /// <summary>
-    /// Infers the fork of a folder that release 0.3.0 wrote. That release kept the former history's id after a
-    /// recovery, so the folder may have run in later histories than it names. But it also stores the list of members
-    /// (the configuration) with its log index, and each recovery writes a new list. So that index tells how far it got.
+    /// Infers the fork of a folder that release 0.3.0 wrote. That release did not update the folder's history id after
+    /// a recovery, so the folder may have run in a later history than it names. But it did store the list of members
+    /// (the configuration) with its log index. Each recovery writes a new list, so that index shows which recoveries
+    /// the folder has seen.
     /// </summary>
     /// <remarks>
     /// For example, two recoveries wrote their first configurations at the log indexes 200 and 500, and the folder's is
@@ -105,9 +110,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return oldest.Revision;
         }
 
-        // The folder seems to have seen every recovery. But the part of the former log that the last one lost may have
-        // had a configuration with such an index too. So trust that only if the folder has run on this node, and
-        // otherwise use the latest fork.
+        // By its index, the folder has seen every recovery. But the index may also be from the former log, which can
+        // have continued past the last recovery's index. So trust it only for this node's own folder, and otherwise use
+        // the latest fork.
         return hasRunHere ? SharesAll : Ancestors[0].Revision;
     }
 

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// The background loop for tables without a leader. It keeps this node's replica in line with the table definitions,
 /// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
-/// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
+/// task, so a silent node blocks no other job. The loop sleeps until such a table exists. A table is either stored by
+/// all voters, or placed: split into partitions, whose owners its layout lists.
 /// </summary>
 /// <remarks>
 /// The loop runs twice a second, so a pass without work must not walk the tables. A step that walks them remembers the
@@ -14,8 +15,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// skipped while that summary stays the same.
 /// </remarks>
 /// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
-/// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
-/// <param name="delivery">Sends a learner's rows to the voters, because it may have the only copy of a write.</param>
+/// <param name="voteTransition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
+/// <param name="learnerDelivery">
+/// Sends a learner's rows to the voters, because it may have the only copy of a write.
+/// </param>
 /// <param name="sweep">Removes tombstones and expired rows.</param>
 /// <param name="reclaimer">Frees the disk space of removed rows.</param>
 /// <param name="mover">Moves the partitions of placed tables, on the leader.</param>
@@ -25,8 +28,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class ReplicaMaintenance(
     LeaderlessServices services,
     AntiEntropy antiEntropy,
-    VoteTransition transition,
-    LearnerDelivery delivery,
+    VoteTransition voteTransition,
+    LearnerDelivery learnerDelivery,
     TombstoneSweep sweep,
     SpaceReclaimer reclaimer,
     PartitionMover mover,
@@ -55,7 +58,7 @@ internal sealed class ReplicaMaintenance(
     /// <summary>The inputs with which the replica's tables were last brought in line with the definitions.</summary>
     private JobInputs? _syncedWith;
 
-    /// <summary>The inputs with which the index of conflicts was last filled.</summary>
+    /// <summary>The inputs with which the index of rows with conflicts was last filled.</summary>
     private (JobInputs, long OverflowResets)? _indexedWith;
 
     /// <summary>The present inputs of that index. <c>OverflowResets</c> rises when it must scan rows again.</summary>
@@ -91,9 +94,8 @@ internal sealed class ReplicaMaintenance(
         {
             if (!await services.Guard.AdoptAsync())
             {
-                // The folder is from before a recovery, and no job may use it until this node knows the fork. The
-                // lineage in another member's frame has the fork, and this job fetches a frame for a later pass. It
-                // releases no waiting request: the "first greeting" of NotifyWitnesses does that after the adoption.
+                // The folder is from before a recovery. No job may use it until this node knows which of its tables the
+                // recovery has kept. Any response from another member says that, so contact them, and try again.
                 StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
                 continue;
             }
@@ -126,9 +128,12 @@ internal sealed class ReplicaMaintenance(
 
         if (services.Abandoned.Pending.Any())
         {
-            // The replica loses its rows of those tables. Forget discards their finished comparisons, which would
-            // otherwise still count as proof that it has all rows.
-            StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
+            // The replica loses its rows of those tables, so their finished comparisons must no longer count as proof
+            // that it has all rows.
+            StartJobIfIdle(
+                "abandoned rows",
+                token => services.Abandoned.HandlePendingAsync(antiEntropy.DiscardComparisons, token)
+            );
         }
     }
 
@@ -137,14 +142,14 @@ internal sealed class ReplicaMaintenance(
     /// </summary>
     private void StartComparisons()
     {
-        // members.Nodes has only the voters, while Gossip.Members includes the learners.
+        // members.Nodes has only the voters, while Gossip.MemberNames includes the learners.
         var members = services.Gossip.Membership;
         var isVoter = members.LocalIndex >= 0;
-        foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
+        foreach (var node in services.Gossip.MemberNames.Where(node => node != services.Options.Node))
         {
             // The tables that all voters store are compared only with voters. A learner does that too if it is about to
             // get its vote, because it must fetch their rows first. Placed tables may be on any member.
-            var needsVoterTables = isVoter || transition.IsPending(members);
+            var needsVoterTables = isVoter || voteTransition.IsPending(members);
             var includeVoterTables = needsVoterTables && members.Nodes.Contains(node);
             var hasTables = includeVoterTables || services.Tables.Placed.Count > 0;
             if (hasTables && antiEntropy.MayBeDue(node, includeVoterTables))
@@ -160,7 +165,7 @@ internal sealed class ReplicaMaintenance(
         {
             foreach (var voter in members.Nodes)
             {
-                StartJobIfIdle($"deliver {voter}", token => delivery.RunDueAsync(voter, token));
+                StartJobIfIdle($"deliver {voter}", token => learnerDelivery.RunDueAsync(voter, token));
             }
         }
     }
@@ -234,14 +239,15 @@ internal sealed class ReplicaMaintenance(
         // Forget what is cached about dropped tables and former members.
         services.Layouts.Prune(services.Tables);
         replica.WriteCounts.Prune(services.Tables.IsGone);
-        delivery.Prune();
+        learnerDelivery.Prune();
         antiEntropy.Prune();
     }
 
     /// <summary>Stores the state that is otherwise only in memory, if it has changed.</summary>
     private async Task PersistStateAsync()
     {
-        // Store the gossip state, how far the other members have written, and which tables have isolated writes.
+        // Store the members and the progress of the sweeps, how far the other members have written, and which tables
+        // have writes that were acknowledged without a majority.
         await services.Gossip.PersistAsync();
         await services.Guard.PersistAsync();
         await services.Isolated.PersistAsync();

@@ -76,8 +76,8 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     }
 
     /// <summary>
-    /// Builds the request that asks another replica where its pages of an ascending range end. A comparison on a long
-    /// link can then fetch several of them at once.
+    /// Builds the request that asks another replica where its pages of an ascending range end. Over a connection with a
+    /// long round trip, a comparison can then fetch several of those pages at once.
     /// </summary>
     public static ReplicaRequest ToSplitRequest(StorageKeyRange range) =>
         new(ReplicaRequestKind.Split, StorageKey: range.From, Argument: 0, Record: range.To);

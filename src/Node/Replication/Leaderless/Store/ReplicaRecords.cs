@@ -17,8 +17,9 @@ internal readonly record struct Garbage(long Replaced, long Shrunk, long Removed
 
 /// <summary>
 /// Turns batches of changes into a replica's log entries, and keeps what follows from them: the stored tables, the
-/// index of conflicts, and the counts of writes and of garbage. Once the writer's thread runs, no other calls its
-/// methods. A batch has either changes of rows, or an exclusive action that writes its own entry.
+/// index of conflicts, and the counts of writes and of garbage. Only <see cref="ReplicaWriter"/>'s thread calls its
+/// methods, once that has started. A batch has either changes of rows, or an exclusive action that writes its own
+/// entry.
 /// </summary>
 internal sealed class ReplicaRecords(ReplicaFiles files)
 {
@@ -100,7 +101,10 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
         _tables = tables;
     }
 
-    /// <summary>Stores the entry that starts a new disk, and atomically marks all tables as incomplete.</summary>
+    /// <summary>
+    /// Stores the entry that gives the replica a new id after it may have lost rows. The same entry marks all tables as
+    /// incomplete, so that they count for no read until they are refilled.
+    /// </summary>
     public void StoreWithTablesIncomplete(ReplicaEntry entry)
     {
         var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));

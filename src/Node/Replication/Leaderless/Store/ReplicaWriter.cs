@@ -4,10 +4,13 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The one thread that changes a replica, and its queue. It takes all queued batches, has them written together, and
-/// completes their callers. A batch has either changes of rows, or an exclusive action that writes its own entry.
+/// The one thread that changes a replica, and its queue. It takes all queued batches, has <see cref="ReplicaRecords"/>
+/// write them with one sync, and completes their callers. A batch has either changes of rows, or an exclusive action
+/// that writes its own entry.
 /// </summary>
-/// <param name="schedule">In a simulation, runs an iteration later; otherwise null.</param>
+/// <param name="schedule">
+/// Null in production. A simulation has no threads, and runs the writer's iterations through this instead.
+/// </param>
 internal sealed class ReplicaWriter(
     ReplicaFiles files,
     ReplicaRecords records,
@@ -16,8 +19,8 @@ internal sealed class ReplicaWriter(
 )
 {
     /// <summary>
-    /// Above this many queued bytes, coordinators wait before they add more. Only their writes count, because other
-    /// replicas can form the quorum while the write is still queued here.
+    /// Above this many queued bytes, clients' writes on this node wait before they add more. Only those count: they can
+    /// be acknowledged by the other replicas while they are still queued here, so nothing else slows them down.
     /// </summary>
     private const long MaxWaitingBytes = 16 << 20;
 

@@ -28,9 +28,8 @@ internal sealed class ServedTables(string dataFolder)
 
     /// <summary>
     /// Records that the replica has run in a history, under version 0.4.0 or later. Version 0.3.0 writes no such line,
-    /// and may leave the former history's id in the replica's folder after a recovery. So if a folder's tables are
-    /// listed here but the current history is not, the folder may be current although its id looks old. A downgrade
-    /// keeps the line.
+    /// and does not update the history's id in the replica's folder after a recovery. So without the line, a folder
+    /// that names a former history may still be up to date. A downgrade keeps the line.
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(LineOfHistory(history)));
 

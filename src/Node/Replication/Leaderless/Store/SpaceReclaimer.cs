@@ -20,8 +20,8 @@ internal sealed class SpaceReclaimer
 
     private readonly LeaderlessServices _services;
 
-    // The replica's garbage counters, which only grow, as of the last rewrite. An earlier process may have left any
-    // amount of garbage. The count of drops is never -1, so the first check acts as if a table had been dropped.
+    // The replica's garbage counters, which only grow, as of the last rewrite. The initial Drops differs from any real
+    // count, so the first check rewrites the files as after a drop: an earlier process may have left any garbage.
     private Garbage _garbageAtLastReclaim = new(Replaced: 0, Shrunk: 0, Removed: 0, Drops: -1);
     private long _checkedAt;
 

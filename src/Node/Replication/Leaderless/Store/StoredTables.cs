@@ -15,8 +15,8 @@ internal enum Completeness : byte
 
     /// <summary>
     /// The replica of a node that was or is a learner. It has lost nothing, but received no writes while it had no
-    /// vote. It counts for a read that needs a majority, but not for a smaller one. Nor does a comparison with it help
-    /// to make an incomplete replica complete.
+    /// vote. It counts for a read that needs a majority, because that includes another replica with those writes, but
+    /// not for a smaller read. Nor does it count among the replicas from which an incomplete one must be refilled.
     /// </summary>
     Newcomer = 1,
 
@@ -39,9 +39,9 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
     public bool Has(long table) => States.ContainsKey(table);
 
     /// <summary>
-    /// How far reads can trust a partition. A table that is not placed is a single partition with the table's id, and
-    /// is incomplete if it is not stored here. A partition of a placed table is always complete here, because its
-    /// layout already names the disks that count for reads.
+    /// How far reads can trust a partition. A table that all voters store is a single partition with the table's id,
+    /// and is incomplete if it is not stored here. A placed table has many partitions, which always report complete.
+    /// Readers instead check that the response comes from the very disk to which the partition is assigned.
     /// </summary>
     public Completeness CompletenessOf(long partition)
     {

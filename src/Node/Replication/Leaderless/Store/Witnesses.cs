@@ -36,9 +36,9 @@ internal sealed class Witnesses(
     private volatile bool _haveAllResponded;
 
     /// <summary>
-    /// Whether the folder existed before this process (<c>WasStored</c>), and some witness has not responded since the
-    /// start. That witness may be the only one that knows of a write that the folder has lost. Requests don't wait for
-    /// that witness, but coordinators stamp concurrent versions with a temporary origin meanwhile.
+    /// Whether a rollback is not ruled out yet: the folder existed before this process, and some witness has not
+    /// responded since the start. That witness may be the only one that knows of a lost write. Requests don't wait for
+    /// it. But meanwhile this node writes under a temporary writer id, so that it replaces no version that it has lost.
     /// </summary>
     public bool MayBeRolledBack
     {
@@ -49,7 +49,7 @@ internal sealed class Witnesses(
                 _haveAllResponded = true;
             }
 
-            return !_haveAllResponded && gossip.WasStored;
+            return !_haveAllResponded && gossip.ExistedBeforeStart;
         }
     }
 
@@ -60,7 +60,7 @@ internal sealed class Witnesses(
         WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Identity.Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
-    private IEnumerable<string> WitnessNodes => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
+    private IEnumerable<string> WitnessNodes => gossip.MemberNames.Where(node => node != self).Take(MaxWitnesses);
 
     /// <summary>
     /// Whether the folder can't be trusted before another member has responded. <c>IsUnconfirmed</c>: it is older than
@@ -117,10 +117,14 @@ internal sealed class Witnesses(
         // The mark is read first, so the frame carries this one or a later one.
         var mark = local.Open().Identity.Mark;
 
-        // Every frame carries the marks, so any request will do. No table has the id 0, so the witness rejects this
-        // read at once. That rejection counts as a response.
+        // Every frame carries the marks, so any request will do. The witness rejects a read without a table at once,
+        // and that rejection counts as a response.
         var response = await peers
-            .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, table: 0), PeerChannel.CopyComparisons)
+            .RequestAsync(
+                node,
+                ReplicaRequest.ForTable(ReplicaRequestKind.Read, ReplicaRequest.NoTable),
+                PeerChannel.CopyComparisons
+            )
             .WaitAsync(stop);
         if (response is not null)
         {

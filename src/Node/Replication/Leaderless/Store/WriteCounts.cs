@@ -3,7 +3,11 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>Counts a replica's writes, to show cheaply that a placed partition or table is unchanged.</summary>
+/// <summary>
+/// Counts this replica's writes to placed tables, which are split into partitions. A caller remembers a counter, and
+/// later knows from an equal value that no row has changed, without reading any. <see cref="KeyGaps"/> validates its
+/// cache that way, and <see cref="HintedRowDelivery"/> skips unchanged tables.
+/// </summary>
 internal sealed class WriteCounts
 {
     /// <summary>The write counters of placed partitions and of their tables, whose ids never coincide.</summary>
