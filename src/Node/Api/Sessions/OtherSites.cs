@@ -4,21 +4,38 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The part of a request's session token that other sites have issued.</summary>
-/// <param name="Positions">What the session has seen at each.</param>
-/// <param name="Text">Their tokens, which the response repeats after this site's own.</param>
-/// <param name="Arrival">The request's whole token, if another site has issued it; otherwise null.</param>
+/// <summary>
+/// What a client's session has seen at other sites (clusters that share tables with this one). The header
+/// <c>Raft-Session</c> concatenates one fixed-length token for each site that the client has used, the latest first.
+/// <see cref="SessionTokens"/> splits it, and <see cref="SiteWaits"/> holds the request until those changes are here.
+/// </summary>
+/// <param name="Positions">For each other site, the place in its log up to which the session has seen changes.</param>
+/// <param name="Text">
+/// Their tokens, concatenated in the same order. The response repeats them after this site's own token.
+/// </param>
+/// <param name="Arrival">
+/// The request's complete header if the session has just arrived from another site, that is, its previous response came
+/// from there; otherwise null.
+/// </param>
 internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string Text, string? Arrival)
 {
-    /// <summary>Adds a site's newest token in place of its last. One of an earlier release adds nothing.</summary>
+    /// <summary>
+    /// Records that the client has seen a newer state of one site. That happens when this site forwards a request to
+    /// another one, and relays the response. The token from that response replaces the site's earlier token.
+    /// </summary>
+    /// <param name="text">The token from the other site's response.</param>
+    /// <param name="known">What the session had seen before; null for nothing.</param>
     public static OtherSites? With(string text, OtherSites? known)
     {
         const int Length = SessionToken.SiteTextLength;
+
+        // A token names its site by the lineage, the site's permanent id. That is 0 in a token of an earlier release.
         if (!SessionToken.TryParse(text, out var token) || token.Site.Lineage == 0)
         {
             return known;
         }
 
+        // Keep the tokens of all other sites, but leave room in the header for two: the new token, and this site's own.
         var others = (known?.Positions ?? [])
             .Select((position, at) => (Position: position, Text: known!.Text.Substring(at * Length, Length)))
             .Where(other => other.Position.Lineage != token.Site.Lineage)

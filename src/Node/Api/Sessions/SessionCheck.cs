@@ -3,12 +3,17 @@ using RaftCluster.Node.Core.Consistency;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Settles a session token that was ahead of this node when its request arrived (see
-/// <see cref="CallerOptions.IsSessionUndecided"/>). Either the node lags, or the cluster has lost that revision.
+/// Decides whether a client's session token is valid, if it names a revision that this node did not have when the
+/// request arrived (<see cref="CallerOptions.IsSessionUndecided"/>). Either the node only lags, or the cluster has lost
+/// that revision, because it was started on an older copy of its disks.
 /// </summary>
+/// <remarks>
+/// Example: the token names revision 100, and this node is at 90. The node first catches up with the leader (a read
+/// barrier). If it then has the token's revision 100, the request goes on. Otherwise the token is rejected.
+/// </remarks>
 internal static class SessionCheck
 {
-    /// <summary>Catches up with the leader if the token needs that, and checks it.</summary>
+    /// <summary>If the token is undecided, catches up with the leader and checks it.</summary>
     /// <returns>The error; null if the request may go on.</returns>
     public static ValueTask<Problem?> SettleAsync(RequestContext request, Deadline deadline) =>
         request.Options.IsSessionUndecided ? CatchUpAndSettleAsync(request, deadline) : default;
@@ -29,7 +34,10 @@ internal static class SessionCheck
             : null;
     }
 
-    /// <summary>The error for a token of another history.</summary>
+    /// <summary>
+    /// The error for a token that is not from this cluster's history. <c>RestartsSession</c> makes the response carry a
+    /// token that replaces the client's, even though its revision may be lower.
+    /// </summary>
     public static Problem Rejection(string field, string error, SessionToken token) =>
         Problem.Malformed(field, $"{field} {error}; start a new session") with
         {

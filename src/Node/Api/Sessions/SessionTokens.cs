@@ -7,19 +7,37 @@ using RaftCluster.Node.Replication.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Makes and reads the text of <c>Raft-Session</c>. It has one <see cref="SessionToken"/> for each site that the
-/// session has been at, the latest first. A site renews its own, and repeats the others.
+/// Makes and parses the header <c>Raft-Session</c>. A client sends back the header of its last response, and so reads
+/// its own writes at any node, and at any site (a cluster that shares tables with this one). The header concatenates
+/// one fixed-length <see cref="SessionToken"/> for each site that the client has used, the latest first.
 /// </summary>
+/// <remarks>
+/// Example: a client writes at site A, and gets the header [A]. It sends that to site B, where the session "has just
+/// arrived". B waits for that write of A (<see cref="SiteWaits"/>), and responds with [B, A]. Back at A, the client
+/// gets [A, B]. So each site renews its own token, moves it to the front, and repeats the others.
+/// <para>
+/// A token names its site by <c>Site.Lineage</c>, an id that even a restore keeps. That is 0 if the token is from a
+/// cluster that is no site.
+/// </para>
+/// </remarks>
 internal sealed class SessionTokens(NodeServices node)
 {
-    private const int Length = SessionToken.SiteTextLength;
+    /// <summary>The length of one site's token, in characters.</summary>
+    private const int TokenLength = SessionToken.SiteTextLength;
+
+    /// <summary>A token's time if it is unknown. No link passes it, so other sites compare only revisions.</summary>
+    private const long UnknownTime = long.MaxValue;
+
     private const string NoToken = "holds no session token: send back the Raft-Session of a response";
 
-    private readonly SharedRevision _shared = new(node.Store);
+    private readonly SharedRevision _sharedRevision = new(node.Store);
+
+    // These cache Self and Progress. Both are read again once a site's row or a table's definition has changed, which
+    // SiteRevisions.Links tells.
     private volatile Identity? _identity;
     private volatile SiteProgress? _progress;
 
-    /// <summary>How far this node has the changes of other sites. It is another object once that has changed.</summary>
+    /// <summary>How far this node has the changes of other sites. Each change gives a new object.</summary>
     public SiteProgress Progress
     {
         get
@@ -34,7 +52,10 @@ internal sealed class SessionTokens(NodeServices node)
         }
     }
 
-    /// <summary>This site; null if the cluster is none, or may have nodes that can't read a site's token.</summary>
+    /// <summary>
+    /// This site's identity. It is null if the cluster is no site, or may still have nodes of an older release, which
+    /// can't parse a token that names a site.
+    /// </summary>
     private OwnSite? Self
     {
         get
@@ -55,7 +76,7 @@ internal sealed class SessionTokens(NodeServices node)
 
     /// <summary>The token of a session that has seen a revision.</summary>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
-    /// <param name="leader">What that leader had applied.</param>
+    /// <param name="leader">That leader's last revision that concerns other sites, and the time of its log.</param>
     public SessionToken At(long revision, long term = 0, LeaderMark? leader = null)
     {
         var token = node.SessionHistory.At(revision, term);
@@ -64,12 +85,13 @@ internal sealed class SessionTokens(NodeServices node)
             return token;
         }
 
-        // A follower may respond to a write before it has applied it.
+        // Other sites wait only for the last revision that changed something shared. A follower may respond to a write
+        // before it has applied it, and then takes that revision and the time from the leader.
         var applied = node.Store.Applied;
         var (shared, time) =
             revision <= applied.Revision
-                ? (_shared.UpTo(revision), applied.Time)
-                : (Math.Min(revision, leader?.SharedRevision ?? revision), leader?.Time ?? long.MaxValue);
+                ? (_sharedRevision.UpTo(revision), applied.Time)
+                : (Math.Min(revision, leader?.SharedRevision ?? revision), leader?.Time ?? UnknownTime);
         return token with { Site = new SitePosition(self.Lineage, self.Id, shared, time) };
     }
 
@@ -84,15 +106,17 @@ internal sealed class SessionTokens(NodeServices node)
     public Problem? Read(string field, string text, out SessionToken own, out OtherSites? others)
     {
         (own, others) = (default, null);
-        var count = Math.Max(1, text.Length / Length);
+        var count = Math.Max(1, text.Length / TokenLength);
         Span<SessionToken> tokens = stackalloc SessionToken[Math.Min(count, SitesDefinition.MaxSites)];
         if (count > tokens.Length || !TryParse(text, tokens))
         {
             return Problem.Malformed(field, $"{field} {NoToken}");
         }
 
+        // 1. The latest token names an unknown site, but this node is still catching up, and may learn of it. The
+        // client retries with the same header.
         var latest = tokens[0];
-        if (latest.Site.Lineage != 0 && !KnowsSiteOf(tokens) && MayLackSites())
+        if (latest.Site.Lineage != 0 && !IsFromKnownSite(tokens) && MayLackSites())
         {
             others = new OtherSites(Positions: [], Text: "", Arrival: text);
             return new Problem(ProblemCode.NotCaughtUp, "this node does not know the sites yet; nothing was done")
@@ -101,6 +125,7 @@ internal sealed class SessionTokens(NodeServices node)
             };
         }
 
+        // 2. Unless the latest token is from another site, it must be from this cluster's own history.
         var self = Self;
         var hasJustArrived = self is not null && ComesFromOtherSite(tokens, self);
         if (!hasJustArrived)
@@ -116,6 +141,7 @@ internal sealed class SessionTokens(NodeServices node)
             own = latest;
         }
 
+        // 3. Collect the tokens of the other sites.
         if (self is not null && (hasJustArrived || count > 1))
         {
             others = Split(text, tokens, self, hasJustArrived, ref own);
@@ -131,8 +157,8 @@ internal sealed class SessionTokens(NodeServices node)
     {
         var restart = At(node.Store.Applied.Revision).ToRestartString();
         Span<SessionToken> tokens =
-            stackalloc SessionToken[Math.Min(rejected.Length / Length, SitesDefinition.MaxSites)];
-        if (tokens.Length < 2 || !TryParse(rejected, tokens) || Self is not { } self || !KnowsSiteOf(tokens))
+            stackalloc SessionToken[Math.Min(rejected.Length / TokenLength, SitesDefinition.MaxSites)];
+        if (tokens.Length < 2 || !TryParse(rejected, tokens) || Self is not { } self || !IsFromKnownSite(tokens))
         {
             return restart;
         }
@@ -141,6 +167,7 @@ internal sealed class SessionTokens(NodeServices node)
         return restart + Split(rejected, tokens, self, ComesFromOtherSite(tokens, self), ref own).Text;
     }
 
+    /// <summary>Parses as many concatenated tokens as the span has room for. A single one may be shorter.</summary>
     private static bool TryParse(ReadOnlySpan<char> text, Span<SessionToken> tokens)
     {
         if (tokens.Length == 1)
@@ -148,28 +175,31 @@ internal sealed class SessionTokens(NodeServices node)
             return SessionToken.TryParse(text, out tokens[0]);
         }
 
-        var isValid = text.Length == tokens.Length * Length;
+        var isValid = text.Length == tokens.Length * TokenLength;
         for (var at = 0; isValid && at < tokens.Length; at++)
         {
-            isValid = SessionToken.TryParse(text.Slice(at * Length, Length), out tokens[at]);
+            isValid = SessionToken.TryParse(text.Slice(at * TokenLength, TokenLength), out tokens[at]);
         }
 
         return isValid;
     }
 
-    private bool KnowsSiteOf(ReadOnlySpan<SessionToken> tokens) =>
+    /// <summary>Whether the latest token is from this site, or from another site whose tokens count here.</summary>
+    private bool IsFromKnownSite(ReadOnlySpan<SessionToken> tokens) =>
         Self is { } self && (tokens[0].Site.Lineage == self.Lineage || ComesFromOtherSite(tokens, self));
 
     /// <summary>
-    /// A node that replays its log or is rebuilt would take a site's token for a stranger's, and end that session.
+    /// Whether this node may not know all sites yet, as while it replays its log or is rebuilt. It must not reject a
+    /// token of an unknown site then, because that would end a valid session.
     /// </summary>
     private bool MayLackSites() =>
         node.Consensus.Leadership is { Leader: null } or { IsRebuilding: true }
         || (node.Consensus.Status is var status && (status.IsNew || status.AppliedIndex < status.CommitIndex));
 
     /// <summary>
-    /// Whether another site has issued the latest token. One that is no longer linked counts if the session has also
-    /// been at a site that is. Otherwise it can't be told from an unrelated cluster.
+    /// Whether another site has issued the latest token. To rule out an unrelated cluster, some token in the header
+    /// must be from this site or from one that it knows. So a session may still arrive from a site that was just
+    /// removed.
     /// </summary>
     private bool ComesFromOtherSite(ReadOnlySpan<SessionToken> tokens, OwnSite self)
     {
@@ -189,7 +219,10 @@ internal sealed class SessionTokens(NodeServices node)
         return false;
     }
 
-    /// <summary>Separates the other sites' tokens from this site's, which is dropped if its history is lost.</summary>
+    /// <summary>Extracts the other sites' tokens from a header.</summary>
+    /// <param name="own">
+    /// If it is still the default, it receives this site's token from an earlier visit, provided that is still valid.
+    /// </param>
     private OtherSites Split(
         string text,
         ReadOnlySpan<SessionToken> tokens,
@@ -199,9 +232,11 @@ internal sealed class SessionTokens(NodeServices node)
     )
     {
         // The response's token must have room for this site, so the site of the oldest visit may drop out.
-        Span<char> kept = stackalloc char[(SitesDefinition.MaxSites - 1) * Length];
+        Span<char> kept = stackalloc char[(SitesDefinition.MaxSites - 1) * TokenLength];
         Span<SitePosition> positions = stackalloc SitePosition[SitesDefinition.MaxSites - 1];
         var count = 0;
+
+        // Unless the session has just arrived, the first token is this site's own.
         for (var at = hasJustArrived ? 0 : 1; at < tokens.Length; at++)
         {
             var token = tokens[at];
@@ -211,17 +246,18 @@ internal sealed class SessionTokens(NodeServices node)
             }
             else if (count < positions.Length)
             {
-                text.AsSpan(at * Length, Length).CopyTo(kept[(count * Length)..]);
+                text.AsSpan(at * TokenLength, TokenLength).CopyTo(kept[(count * TokenLength)..]);
                 positions[count++] = token.Site;
             }
         }
 
         return new OtherSites(
             ImmutableArray.Create(positions[..count]),
-            new string(kept[..(count * Length)]),
+            new string(kept[..(count * TokenLength)]),
             hasJustArrived ? text : null
         );
     }
 
+    /// <summary>This site's identity, with the revision at which it was read.</summary>
     private sealed record Identity(long Revision, OwnSite? Self);
 }

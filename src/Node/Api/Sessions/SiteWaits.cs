@@ -4,21 +4,35 @@ using RaftCluster.Node.Replication.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Holds a request until this node has what its session has seen at other sites. Waiting asks nothing of the leader or
-/// of those sites, and one task watches for all requests, so a forged token costs nobody but its sender.
+/// Holds a request until this node has the changes that the client's session has seen at other sites (clusters that
+/// share tables with this one). So a client reads its own writes even after it has moved to another site.
 /// </summary>
+/// <remarks>
+/// Example: a client writes a row at site B, and then reads it at A. Its session token names that revision of B. The
+/// read waits here until replication has brought the revision to A, which <c>node.Sessions.Progress</c> tells.
+/// <para>
+/// Waiting sends no message to the leader or to other sites, and a single task checks all waiting requests. So a token
+/// with a forged, unreachable revision delays only its own request.
+/// </para>
+/// </remarks>
 internal sealed class SiteWaits(NodeServices node)
 {
     /// <summary>How soon the watching task notices that all requests have given up.</summary>
     private static readonly TimeSpan _idleCheck = TimeSpan.FromSeconds(1);
 
-    /// <summary>A request whose rows arrive at the last moment still has this long, if it allowed as much.</summary>
+    /// <summary>
+    /// The least time that is left to serve a request after its wait, unless its whole timeout is shorter.
+    /// </summary>
     private static readonly TimeSpan _minTimeLeft = TimeSpan.FromMilliseconds(500);
 
     private readonly HashSet<Waiter> _waiters = [];
     private bool _isWatching;
 
-    /// <summary>Rejects what means something else at the site from which the session has just come.</summary>
+    /// <summary>
+    /// Rejects a request that names a revision, a lease or the like, if its session's last response came from another
+    /// site. Such a value is probably from that site too, and would mean something else here.
+    /// </summary>
+    /// <param name="what">What the request names, for the error.</param>
     /// <returns>The error; null if the session's last response came from this site.</returns>
     public static Problem? RejectIfJustArrived(RequestContext request, string what) =>
         request.Options.OtherSites is { Arrival: not null }
@@ -28,7 +42,10 @@ internal sealed class SiteWaits(NodeServices node)
             )
             : null;
 
-    /// <summary>Whether a request must wait, which a local read never does.</summary>
+    /// <summary>
+    /// Whether a request must wait: its session has seen changes of other sites that are missing here, and that may
+    /// concern this table. A read with the consistency <c>local</c> never waits.
+    /// </summary>
     public bool IsNeeded(RequestContext request, string table) =>
         request.Options is { OtherSites: { } seen } options
         && (options.Consistency != ReadConsistency.Local || request.MayChange)
@@ -42,7 +59,10 @@ internal sealed class SiteWaits(NodeServices node)
         // A table that is unknown here may have been made at one of those sites.
         && (progress.IsShared(table) || RequestRouter.Find(node, table) is null);
 
-    /// <summary>Waits for these tables, and takes the time from the request's own.</summary>
+    /// <summary>
+    /// Waits until the missing changes of these tables are here, and deducts that time from the request's timeout
+    /// (<c>Options.Wait</c>).
+    /// </summary>
     /// <returns>The error; null if the request may go on.</returns>
     public async ValueTask<Problem?> WaitAsync(RequestContext request, IEnumerable<string> tables)
     {
@@ -54,7 +74,7 @@ internal sealed class SiteWaits(NodeServices node)
         return problem;
     }
 
-    /// <summary>Waits for these tables, for at most the given time.</summary>
+    /// <summary>Waits until the missing changes of these tables are here, for at most the given time.</summary>
     /// <returns>The error; null if the request may go on.</returns>
     public async ValueTask<Problem?> WaitAsync(RequestContext request, IEnumerable<string> tables, TimeSpan wait)
     {
@@ -66,8 +86,8 @@ internal sealed class SiteWaits(NodeServices node)
 
         var waiter = new Waiter(request.Options.OtherSites!, awaited);
         using var deadline = Deadline.Start(wait, node.Time);
-        using var ending = deadline.ExpireWith(node.Health.Ending);
-        using var gone = deadline.ExpireWith(request.Aborted);
+        using var onShutdown = deadline.ExpireWith(node.Health.Ending);
+        using var onAbort = deadline.ExpireWith(request.Aborted);
         Add(waiter);
         await waiter.Task.WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_waiters)
@@ -77,6 +97,7 @@ internal sealed class SiteWaits(NodeServices node)
 
         if (waiter.FindMissing(node.Sessions.Progress) is not { } site)
         {
+            // The caller's credentials may have expired during the wait.
             return request.IsStillAuthorized ? null : Authenticator.NoLongerAuthorized;
         }
 
@@ -94,7 +115,8 @@ internal sealed class SiteWaits(NodeServices node)
     {
         lock (_waiters)
         {
-            // The watching task may have seen the newest progress before this request came.
+            // Check the new waiter now. The watching task checks only when the progress changes, and may have handled
+            // the latest change just before this waiter was added.
             _waiters.Add(waiter);
             waiter.ReleaseIfCovered(node.Sessions.Progress);
             if (_isWatching)
@@ -108,12 +130,15 @@ internal sealed class SiteWaits(NodeServices node)
         BackgroundTasks.StartJob("session waits", WatchAsync, failed: () => _isWatching = false);
     }
 
+    /// <summary>
+    /// Checks the waiters whenever a new revision has changed the progress. It ends when none is left.
+    /// </summary>
     private async Task WatchAsync()
     {
         SiteProgress? checkedProgress = null;
         while (true)
         {
-            long next;
+            long nextRevision;
             lock (_waiters)
             {
                 if (_waiters.Count == 0)
@@ -122,7 +147,7 @@ internal sealed class SiteWaits(NodeServices node)
                     return;
                 }
 
-                next = node.Store.Applied.Revision + 1;
+                nextRevision = node.Store.Applied.Revision + 1;
                 if (node.Sessions.Progress is var progress && progress != checkedProgress)
                 {
                     checkedProgress = progress;
@@ -134,13 +159,15 @@ internal sealed class SiteWaits(NodeServices node)
             }
 
             using var pause = Deadline.Start(_idleCheck, node.Time);
-            _ = await node.Gate.WaitForRevisionAsync(next, pause.Token);
+            _ = await node.Gate.WaitForRevisionAsync(nextRevision, pause.Token);
         }
     }
 
+    /// <summary>One waiting request. Its task completes once nothing that its session has seen is missing.</summary>
     private sealed class Waiter(OtherSites seen, string[] tables)
         : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
+        /// <summary>The name of a site whose changes are still missing; null for none.</summary>
         public string? FindMissing(SiteProgress progress)
         {
             foreach (var table in tables)

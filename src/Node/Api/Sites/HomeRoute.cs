@@ -23,8 +23,11 @@ internal sealed record HomeRoute(string Table, byte[] Key, long DefinitionRevisi
     public bool IsLocal => RemoteHome is null && Rejection is null;
 }
 
-/// <summary>The site that sent a request to the home of its rows.</summary>
+/// <summary>On a row's home: the site that has forwarded a client's request, as its header describes it.</summary>
 /// <param name="Site">Its name.</param>
-/// <param name="Hash">The hash of the request as its client sent it; null when the request is still the same.</param>
-/// <param name="Claim">Its newest position; the default if it has sent none.</param>
+/// <param name="Hash">
+/// The hash of the client's original request, by which the home recognizes a retry; null if forwarding has not changed
+/// the request.
+/// </param>
+/// <param name="Claim">Its newest position, for <see cref="SiteClaims"/>; the default if it has sent none.</param>
 internal sealed record SendingSite(string Site, Hash128? Hash, TimelinePosition Claim);

@@ -160,8 +160,9 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     }
 
     /// <summary>
-    /// Waits briefly while the route has a rejection that should end soon (<c>IsCatchingUp</c>). This site is then a
-    /// blocked home, as after it has just received a table, or is still checking the claim of the sending site.
+    /// Waits briefly while the route has a rejection that should end soon (<c>IsCatchingUp</c>). Either this site is
+    /// the home, but must first catch up with the others, as after it has just received the table. Or it is still
+    /// checking that a forwarded request comes from the site that it names.
     /// </summary>
     private async ValueTask WaitForCatchUpAsync(Deadline deadline)
     {

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Serves one request of another site's link to this cluster: either the changes since a revision, or a page of a table
-/// for the initial copy or a comparison.
+/// Serves one request of another site that pulls this cluster's changes (its link). The response is a page: a head with
+/// this site's state, and either the changes since a revision (<see cref="FollowAsync"/>), or some rows of a table for
+/// the initial copy or a comparison (<see cref="CopyAsync"/>).
 /// </summary>
 /// <param name="name">The name of the requesting site.</param>
 /// <param name="id">Its id; 0 if not specified.</param>
@@ -29,8 +30,9 @@ internal sealed class SiteChanges(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(15);
 
     /// <summary>
-    /// How soon a page without changes follows a shared change (<c>IsAwaited</c>), such as one from the requesting
-    /// site. A session there may wait for that revision. Each such page costs that site a log entry.
+    /// The long poll ends this soon after a shared change that is not sent, such as one that came from the requesting
+    /// site (<c>IsAwaited</c>). A client's session there may wait until that site has passed the revision. The delay
+    /// batches such responses, because each costs that site a log entry.
     /// </summary>
     private static readonly TimeSpan _awaitedDelay = TimeSpan.FromMilliseconds(100);
 
@@ -89,11 +91,12 @@ internal sealed class SiteChanges(
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
         var firstRequested = from;
 
-        // The response stands for all polls together, so three parts of its head are collected across them. Moved says
-        // whether any revision did more than store a link's position. Before is the mark just before the first
-        // requested revision, by which the requesting site notices a rollback of this one. The third is IsAwaited.
+        // The response stands for all polls together, so three fields of its head are collected across them:
+        // - Moved: whether any revision did more than store the position of one of this site's own links.
+        // - Before: the transaction before the first requested one, by which the requester notices a rollback here.
+        // - IsAwaited: whether a client's session at the requester may be waiting for one of the revisions.
         var hasPassedWrite = false;
-        var markBeforeFirst = (LinkPosition?)null;
+        var positionBeforeFirst = (LinkPosition?)null;
         var isAwaited = false;
         while (true)
         {
@@ -113,12 +116,12 @@ internal sealed class SiteChanges(
             hasPassedWrite |= page.Head.Moved;
             if (from == firstRequested)
             {
-                markBeforeFirst = page.Head.Before;
+                positionBeforeFirst = page.Head.Before;
             }
 
             if (isLastPoll || IsWorthSending(page, builder))
             {
-                var head = page.Head with { Moved = hasPassedWrite, Before = markBeforeFirst };
+                var head = page.Head with { Moved = hasPassedWrite, Before = positionBeforeFirst };
                 page = page with { Head = head with { IsAwaited = isAwaited || head.IsAwaited } };
                 await (builder.HasMoreChunks ? RespondInChunksAsync(page, builder) : RespondAsync(page));
                 return;
@@ -198,8 +201,8 @@ internal sealed class SiteChanges(
 
         page = builder.ReadLog(from);
 
-        // The head has the list of returns only if the list has changed in the requested revisions. A link that starts
-        // or resumes requests the echo, and may have missed or lost anything, so it always gets the list.
+        // The head carries the list of KnownReturns only if that has changed in the requested revisions. A link that
+        // starts or resumes (it then sets Echo) may have missed anything, so it always gets the list.
         var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
         if (PageFeatures.Of(Format).Returns && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
         {

@@ -6,7 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Lists the other sites and the state of their links. It runs on the leader, which operates the links.
+/// Serves <c>raftctl site list</c>: the other sites (clusters that share tables with this one), and the state of the
+/// links that pull their changes. It runs on the leader, which operates the links.
 /// </summary>
 internal static class SiteListing
 {
@@ -15,7 +16,7 @@ internal static class SiteListing
             ? request.RejectAsync(forbidden)
             : ListAsync(request);
 
-    /// <summary>Starts a comparison with a site, and then lists the sites.</summary>
+    /// <summary>Starts a comparison of this site's rows with another site's, and then lists the sites.</summary>
     public static ValueTask CompareAsync(RequestContext request, string site) =>
         RequestAccess.CheckRight(request, Right.Admin) is { } forbidden
             ? request.RejectAsync(forbidden)

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The write that gives this cluster its site name, or registers another site's addresses.</summary>
+/// <summary>
+/// The write behind <c>raftctl site name</c> and <c>raftctl site add</c>. It gives this cluster its name among the
+/// sites (clusters that share tables), or registers another site's addresses, from which the leader then pulls changes.
+/// </summary>
 /// <param name="name">The site.</param>
 /// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
 internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
@@ -78,7 +81,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         }
 
         // The link may advance its position in this row meanwhile. Overwriting that is harmless: applying a change
-        // twice has no effect.
+        // twice has no effect. While a merge could delete local writes (HasStrandedWrites), the link stays suspended.
         var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [])) with
         {
             Name = name,

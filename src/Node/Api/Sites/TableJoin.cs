@@ -29,8 +29,8 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject($"{table} is not shared: run 'raftctl table share' first");
         }
 
-        // A table can be blocked only until it has first merged with another (its lineage is new). Version 1 of the
-        // merge rules, for which MergeRulesVersion is null, blocks none.
+        // A table can be blocked only until it has first merged with another (its lineage is new). A site that still
+        // merges rows like the oldest release (MergeRulesVersion is null) blocks none.
         var canBeBlocked = localSite.MergeRulesVersion is not null && lineage.IsNew;
 
         // A mistyped name must not leave a permission for a later table.
