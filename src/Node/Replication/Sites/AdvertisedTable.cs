@@ -5,12 +5,16 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>A shared table, as a site advertises it in each page.</summary>
+/// <summary>
+/// One entry in the list of shared tables that a site includes in each page (response) to another site that pulls its
+/// changes. From it, the requesting site creates the table, or updates its own definition.
+/// </summary>
 /// <param name="Definition">Its stored definition.</param>
 /// <param name="Revision">The revision of that definition.</param>
 /// <param name="CopiedRequesterBase">
-/// The base origin of the requesting site's sharing of the table, once the responding site has copied it; otherwise 0.
-/// So in a page from site B to A, it says which sharing of A the link at B is following.
+/// Tells the requesting site whether replication of this table in the opposite direction has started. Each time a site
+/// starts to share a table, it draws an id for that, called the base. If A requests a page from B, this is the base of
+/// the table at A that B has copied; 0 while B has no complete copy.
 /// </param>
 internal sealed record AdvertisedTable(
     string Name,
@@ -25,9 +29,9 @@ internal sealed record AdvertisedTable(
     public string? Lineage { get; init; }
 
     /// <summary>
-    /// Returns a definition in the form that is sent to other sites, without <c>IsHeld</c>, which only says that this
-    /// site must catch up before it writes the rows whose home it is. Only the site that changes columns needs
-    /// <c>ChangedDefaults</c>, and older ones would reject it. Every page needs all definitions, so texts are cached.
+    /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
+    /// cached. Two local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
+    /// <c>ChangedDefaults</c> is needed only where columns are changed, and older releases would reject it.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(

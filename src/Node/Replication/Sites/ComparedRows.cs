@@ -2,9 +2,13 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>What a site found when it compared another site's rows with its own.</summary>
+/// <summary>
+/// The result of a <see cref="SiteComparison"/>: the periodic check in which a site reads another site's shared rows,
+/// and repairs those that it lacks itself.
+/// </summary>
 /// <param name="Round">
-/// The comparison's number, which is the same at both sites; 0 for the result that the initial copy stores.
+/// The comparison's number, which is the same at both sites; 0 for the placeholder that is stored when tables are first
+/// copied.
 /// </param>
 /// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
 /// <param name="Rows">The rows and tombstones that the other site has.</param>

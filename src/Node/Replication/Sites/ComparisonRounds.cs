@@ -5,12 +5,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="RequestedRound">The number of the last comparison that an operator has requested; 0 for none.</param>
 internal sealed record ComparisonSchedule(TimeSpan Period, Func<long> RequestedRound);
 
-/// <summary>Runs a link's comparisons of both sites' rows, one step between two pages of changes.</summary>
+/// <summary>
+/// Schedules comparisons: the checks in which this site reads another site's shared rows, and repairs those that it
+/// lacks (anti-entropy). The link that pulls that site's changes calls <see cref="AdvanceAsync"/> after each page
+/// (response) of changes, so a comparison advances in small steps beside the replication.
+/// </summary>
 /// <remarks>
-/// Each comparison has a number, its round. When site A starts round 5, B sees that number in the next page head from
-/// A, and runs round 5 in the other direction. The local row about the other site has the last round that this site has
-/// started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>), which the last step
-/// of a <c>SiteComparison</c> stores. Here <c>site</c> is that row.
+/// Each comparison has a number, its round. When site A starts round 5, B sees that number in the head of the next page
+/// from A, and runs round 5 in the other direction. The local row about the other site has the last round that this
+/// site has started (<c>Round</c>), and the result of the last one that it has finished (<c>Compared</c>), which the
+/// last step of a <c>SiteComparison</c> stores. Here <c>site</c> is that row.
 /// </remarks>
 internal sealed partial class ComparisonRounds(
     LocalSite local,

@@ -3,23 +3,26 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
-/// sharing of the table, that is, unshares it and shares it again.
+/// Records that this site has completed its initial copy of a table from another site. From then on the table is
+/// followed: the link to that site applies its changes. The entry is part of that site's <see cref="SiteRow"/>.
 /// <para>
-/// Example: site A shares <c>orders</c> under the base origin A1, and B under B1. Once A has copied the table from B,
-/// its row for B has an entry with <c>LocalBase</c> A1 and <c>RemoteBase</c> B1.
+/// Each time a site starts to share a table, it draws a new id for that sharing, called its base. The entry has the
+/// bases at both sites. So it no longer matches once either site has unshared the table and shared it again.
+/// </para>
+/// <para>
+/// Example: site A shares <c>orders</c> under the base A1, and B under B1. Once A has copied the table from B, its row
+/// for B has an entry with <c>LocalBase</c> A1 and <c>RemoteBase</c> B1.
 /// </para>
 /// </summary>
 /// <param name="Table">Its name.</param>
 /// <param name="LocalBase">
-/// The id (base origin) of its sharing in this cluster; 0 if the table is no longer followed.
+/// The base of its sharing at this site; 0 if the table is no longer followed.
 /// </param>
-/// <param name="RemoteBase">The id of its sharing at the other site.</param>
+/// <param name="RemoteBase">The base of its sharing at the other site.</param>
 /// <param name="SilencedBase">
-/// Normally 0. If the other site stops advertising the table, it has either left the table, or this site was removed
-/// from it. Until a page shows which, the id moves from <c>LocalBase</c> to this field. That stops the link from
-/// following the table, and still tells which local sharing the open question is about. The same holds while the two
-/// definitions don't fit.
+/// Normally 0. While the table's replication is on hold, this keeps the former value of <c>LocalBase</c>. That happens
+/// if the two definitions don't fit, or if the other site has stopped listing the table without showing why (it is
+/// silent). <see cref="Departures"/> later uses the value to check that the local table is still the same.
 /// </param>
 internal sealed record CopiedTable(
     string Table,

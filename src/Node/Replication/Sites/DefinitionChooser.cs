@@ -5,13 +5,14 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Compares a table's local definition with another site's, and chooses the one to store here. Normally only the
-/// table's owner (the first of its sites) changes the definition. That raises its edition, and the other sites adopt
-/// the higher one.
+/// table's owner (the first of its sites) changes the definition. That raises its edition (a counter of its changes),
+/// and the other sites adopt the higher one.
 /// </summary>
 /// <remarks>
 /// Example: <c>orders</c> has the sites A and B, so A is its owner. When A adds a column, its edition rises from 1 to
-/// 2, and B adopts that definition from the next page. If B has meanwhile forced a different change, both have edition
-/// 2, and the link skips the table until an operator makes the definitions equal.
+/// 2, and B adopts that definition from the next page (replication response), whose head lists A's definitions. If B
+/// has meanwhile forced a different change, both have edition 2, and the link skips the table until an operator makes
+/// the definitions equal.
 /// </remarks>
 internal sealed class DefinitionChooser(LocalSite local)
 {

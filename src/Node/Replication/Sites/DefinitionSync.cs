@@ -3,8 +3,9 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Finds the tables that a link can replicate, and keeps their local definitions up to date. The link calls it for
-/// every page, whose head advertises the tables that the other site shares with this one. For each of them it:
+/// Finds the tables that can be replicated from another site, and keeps their local definitions up to date. The link
+/// that pulls that site's changes calls it for every page (response). A page starts with a head, which advertises the
+/// tables that the other site shares with this one. For each of them it:
 /// <list type="number">
 /// <item>parses the other site's definition (<see cref="RemoteDefinitions"/>);</item>
 /// <item>ignores the table if this site has chosen not to share it with that site;</item>
@@ -126,8 +127,9 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // A copy connects two sharings, whose ids it records: copy.LocalBase at this site, and copy.RemoteBase at the
-        // other. The table is followed if both are still current. The second check needs the other site's definition.
+        // A sharing is one period in which a site shares the table, and has an id. A copy records two of them:
+        // copy.LocalBase at this site, and copy.RemoteBase at the other. The table is followed if both are still
+        // current. The second check needs the other site's definition.
         var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
 
         TableDefinition remote;
@@ -182,7 +184,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
     /// <summary>
     /// Records in the table's lineage that it merges with the other site's, and returns the table as it is afterwards.
-    /// Under version 1 of the merge rules, for which <c>MergeRulesVersion</c> is null, a site stores no lineages.
+    /// A site that merges rows like the oldest release (<c>MergeRulesVersion</c> is null) stores no lineages.
     /// </summary>
     private ValueTask<LinkedTable> RecordMergeAsync(
         LinkedTable table,

@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class MissingBaseException() : Exception("the base of a delta is not here");
 
 /// <summary>
-/// Turns the deltas of one page back into whole records, before they are validated and enter the log. A delta
+/// Turns the deltas in one page (a response with another site's changes) back into whole records, before they are
+/// validated and enter the log. A record is a row's value with its replication metadata. A delta
 /// (<see cref="RecordDelta"/>) saves bandwidth for a large row: it has only the difference from an earlier record of
 /// that row, its base (unrelated to a sharing's base origin). The link creates one expander for each page.
 /// </summary>

@@ -4,14 +4,15 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Handles a shared table that another site no longer advertises in the heads of its pages. Either that site has left
-/// the table, or this site was removed from it. Confusing the two would remove the wrong site, so the definition
-/// changes only when the head shows which it is. Until then, that site is marked as silent about the table.
+/// Handles a shared table that another site no longer advertises. Each page (response) from that site starts with a
+/// head, which lists the tables that it shares with this one. Either that site has left the table, or this site was
+/// removed from it. Confusing the two would remove the wrong site, so the definition changes only when the head shows
+/// which it is. Until then, that site is marked as silent about the table.
 /// </summary>
 /// <remarks>
 /// Example: sites A, B and C share <c>orders</c>, and the pages that B sends to A stop listing it. If B no longer
-/// shares it at all, B has left, and A removes B from the definition. If B still shares it with C under a higher
-/// edition, A was removed, and stops sharing the table. Otherwise A waits.
+/// shares it at all, B has left, and A removes B from the definition. If B still shares it with C under a newer
+/// definition (a higher <c>Edition</c>), A was removed, and stops sharing the table. Otherwise A waits.
 /// <para>
 /// In this file, <c>self</c> is this site, and <c>site</c> is the local row about the other one. Its list <c>Copied</c>
 /// has an entry for each table that was copied from there. Say A shares <c>orders</c> under the id A1 (the sharing's

@@ -14,7 +14,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// shared, and B copies the row with the deadline 10:05. Unless A renews the lease through the log, which replicates
 /// the new deadline, B expires the row at 10:05, and sends A a tombstone.
 /// <para>
-/// The link renews such leases at two points: when it starts a table's initial copy, and when such a tombstone arrives.
+/// A row with a TTL is on a lease, which a keep-alive renews. The link that pulls the other site's changes renews such
+/// leases at two points: when it starts a table's initial copy, and when such a tombstone arrives.
 /// </para>
 /// </remarks>
 internal static class EarlyExpiries
@@ -28,7 +29,7 @@ internal static class EarlyExpiries
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
-        // MergeRulesVersion is null under version 1 of the merge rules, which replicates no deadlines.
+        // MergeRulesVersion is null while the site merges rows like the oldest release, which replicates no deadlines.
         if (local.MergeRulesVersion is null)
         {
             return Task.CompletedTask;

@@ -1,9 +1,11 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Reacts to what a page's head reveals, before a link applies any of the page's changes. A site takes a new id when it
-/// is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id, so the
-/// links to it then start over. <c>cursor</c> is the link's position in memory, which may be ahead of the stored one.
+/// The first check of each page (response) that a link pulls from another site, before any of its changes is applied.
+/// The page's head has that site's state, and may show that one of the two sites was restored, rolled back or upgraded.
+/// A site takes a new id when it is restored, or notices that it was rolled back. Its old revision numbers mean nothing
+/// under the new id, so the links to it then start over, and copy all tables again. <c>cursor</c> is the link's
+/// position in memory, which may be ahead of the stored one.
 /// </summary>
 internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
 {
@@ -19,7 +21,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
-        // 1. This site was rolled back or has stranded writes: the other knows a transaction or run that it lacks.
+        // 1. This site's disks were swapped: the other site knows of writes or of a start that are missing here.
         if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
         {
             LogSetBack(log, storedOther.Name);
@@ -114,9 +116,9 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
 
     /// <summary>
-    /// Whether this site has been upgraded, and should now switch to newer merge rules. Each page format allows the
-    /// version of the same number. The switch prevents a downgrade to 0.2.0, so it waits until it is useful: until a
-    /// site with a later release shares a table with this one.
+    /// Whether this site has been upgraded, and should now switch to a newer version of the logic that merges rows (the
+    /// merge rules). Each page format allows the version of the same number. The switch prevents a downgrade to 0.2.0,
+    /// so it waits until it is useful: until a site with a later release shares a table with this one.
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
     {
@@ -169,6 +171,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             storedOther = storedOther with { GapTime = local.Now };
         }
 
+        // Also request the changes that came from this site itself (the echo), as after any interruption.
         cursor.RestartEcho();
         status.NoteRestart();
 

@@ -16,7 +16,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </para>
 /// </summary>
 /// <param name="caughtUpHead">
-/// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
+/// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
+/// null if they never have.
 /// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {

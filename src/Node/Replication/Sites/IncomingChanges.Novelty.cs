@@ -9,9 +9,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The part of the checks on another site's changes that tells whether a change adds anything to the local rows. The
 /// callers keep other changes out of the Raft log, which only saves work. A comparison counts new rows as differences.
 /// <para>
-/// A change is either a row's record, which is compared with the one in <c>$versions</c>, or is about a lost version,
-/// which is compared with the one in <c>$conflicts</c>. <c>stored.Lacks(incoming)</c> tells whether merging the
-/// incoming record would add anything to the stored one.
+/// A change is usually a row's record (its versions and version vector), which is compared with the one in
+/// <c>$versions</c>. Or it is about a version that lost a conflict, which is compared with the one in
+/// <c>$conflicts</c>. <c>stored.Lacks(incoming)</c> tells whether merging the incoming record would add anything to the
+/// stored one.
 /// </para>
 /// </content>
 internal static partial class IncomingChanges
@@ -31,8 +32,9 @@ internal static partial class IncomingChanges
         };
 
     /// <summary>
-    /// Whether a change has a large merged row exactly as it is stored here, so that it need not even be decoded. That
-    /// is usual after concurrent writes, because each site sends the result of its merge to the other.
+    /// Whether a change has a large row that is merged by columns exactly as it is stored here, so that it need not
+    /// even be decoded. That is usual after concurrent writes, because each site sends the result of its merge to the
+    /// other.
     /// </summary>
     /// <exception cref="LinkException">The change is malformed.</exception>
     public static bool IsStoredAlready(IRowReader rows, Table table, in SiteChange change)
@@ -72,12 +74,14 @@ internal static partial class IncomingChanges
         var isTombstoneOfUnknownRow = stored.Versions.Newest is null && incoming.IsTombstone;
         if (isTombstoneOfUnknownRow && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp))
         {
-            // This site has already forgotten that tombstone, and must not store it again.
+            // This site has already removed that tombstone, and must not store it again. Forgotten is the version
+            // vector that covers all removed tombstones of the table.
             return false;
         }
 
-        // The other site may still list origins that this one has folded into the table's vector (Forgotten). They
-        // would look new, so they are taken out first. Under merge rules that don't fold, nothing is taken out.
+        // To keep version vectors short, each site moves unused origins (writer ids) from a row's vector into
+        // Forgotten, which is called folding. The other site may still list such origins. They would look new, so take
+        // them out.
         incoming = EndedOrigins.WithoutFolded(
             incoming,
             stored.Versions.Seen,

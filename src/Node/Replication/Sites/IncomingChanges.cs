@@ -62,8 +62,9 @@ internal static partial class IncomingChanges
             );
 
     /// <summary>
-    /// Returns the change that adds the other site's vector of forgotten tombstones to the local one; null if that
-    /// vector adds nothing or is unusable. The caller must apply it after all rows of the copy.
+    /// A site removes (forgets) tombstones that all sites have, and keeps one version vector for each table that covers
+    /// them. This returns the change that adds the other site's vector to the local one; null if that adds nothing or
+    /// is unusable. The caller must apply it after all rows of the table copy.
     /// </summary>
     /// <remarks>
     /// A merge takes a missing row for deleted if this vector covers its version. For example, B has forgotten a
@@ -72,8 +73,8 @@ internal static partial class IncomingChanges
     /// </remarks>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
-        // The other site sends that vector in the head of the copy's first page, encoded as a record. Version 1 of the
-        // merge rules (MergeRulesVersion is null) has no such change.
+        // The other site sends that vector in the head of the copy's first page, encoded as a record. A site that
+        // merges rows like the oldest release (MergeRulesVersion is null) has no such change.
         if (firstPageHead.Forgotten is not { } encoded || local.MergeRulesVersion is null)
         {
             return null;
@@ -121,8 +122,8 @@ internal static partial class IncomingChanges
             return false;
         }
 
-        // Two things never leave their cluster: a resolution that has no stamp yet, and the list Agreed, in which a
-        // merge notes the versions that it dropped for another one with the same value.
+        // Two things never leave their cluster: a client's write that resolves a conflict and has no stamp yet, and the
+        // list Agreed, in which a merge notes the versions that it dropped for another one with the same value.
         if (HasUnstampedWrite(row.Seen) || record.IsResolution || !record.Agreed.IsEmpty)
         {
             return false;

@@ -5,9 +5,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Validates the transactions of one page from another site as they arrive, and collects the changes that this site
-/// lacks. A large page arrives in pieces. The link passes each to <see cref="AddAsync"/>, and proposes the collected
-/// <see cref="Chunks"/> to the local log.
+/// Validates the transactions of one page (a response with another site's changes) as they arrive, and collects the
+/// changes that this site lacks. A large page arrives in pieces. The link passes each to <see cref="AddAsync"/>, and
+/// proposes the collected <see cref="Chunks"/> to the local log.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="self">This site.</param>
@@ -44,9 +44,9 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public int TransactionCount { get; private set; }
 
     /// <summary>
-    /// Whether the page touches a table with homes. The link must then store its position even if no row is new,
-    /// because a write that this site has forwarded to its home waits until the stored position has passed it
-    /// (<c>HomeWrite</c>). No row is new if a third site has already delivered that write.
+    /// Whether the page touches a table with homes, in which one site writes each row. This site forwards a client's
+    /// write to the home, and responds once the link's stored position has passed that write (<c>HomeWrite</c>). So the
+    /// position must be stored even if no row is new, as when a third site has delivered the write first.
     /// </summary>
     public bool MayUnblockForwardedWrite { get; private set; }
 

@@ -3,8 +3,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Decides when, and at which revision, a link gives tables their initial copy. Once that is complete, a table is
-/// followed: the link applies its changes. All revisions here are those of the other site.
+/// Decides when, and at which revision, a newly shared table is copied from another site. The link that pulls that
+/// site's changes runs these initial copies between two pages (responses) of changes. Once its copy is complete, a
+/// table is followed: the link applies its changes. All revisions here are those of the other site.
 /// </summary>
 /// <remarks>
 /// Example: the link follows <c>orders</c> up to revision 100, and <c>items</c> was shared at revision 120. The link
@@ -18,7 +19,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
     private TableTransfer? _transfer;
 
-    /// <summary>The tables whose copy the site's row records, for their current sharings at both sites.</summary>
+    /// <summary>The tables whose initial copy is complete, and that neither site has unshared since.</summary>
     public static List<LinkedTable> FindFollowed(List<LinkedTable> tables, SiteRow site)
     {
         var completeCopies = site.Copied.ToHashSet();

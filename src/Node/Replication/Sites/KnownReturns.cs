@@ -5,9 +5,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The latest <see cref="OriginReturn"/>s of all sites, in the row <c>$returns</c> of <c>$sites</c>. Heads carry the
-/// list, and a link stores it before it applies the page. So a site that has a write from after a return also has that
-/// return, even if both came through a third site. It can then show the return to a run whose writes are stranded.
+/// The list of recent <see cref="OriginReturn"/>s of all sites, stored in the row <c>$returns</c> of <c>$sites</c>. A
+/// return records that a restarted site has gone back to its usual origin (writer id), and from which revision it had
+/// started. If that site is later started on newer disks, the list shows it that a merge could discard its writes.
+/// <para>
+/// Sites pass the list on in the head of their replication responses, and the receiver stores it before it applies any
+/// change. So a site that has a write from after a return also knows that return, even if both came through a third
+/// site.
+/// </para>
 /// </summary>
 /// <param name="All">Oldest first.</param>
 /// <param name="Revision">The row's revision; 0 if there is none.</param>
@@ -27,7 +32,7 @@ internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revis
             ? new KnownReturns(Parse(row), row.Revision)
             : new KnownReturns([], Revision: 0);
 
-    /// <summary>The list for a page's head; null if it has not changed from this revision on.</summary>
+    /// <summary>The list to send to another site; null if it last changed before the revision <c>from</c>.</summary>
     public static ImmutableArray<OriginReturn>? ReadIfChanged(IRowReader rows, long from) =>
         rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row && row.Revision >= from
             ? Parse(row)
@@ -56,7 +61,10 @@ internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revis
     public bool MayLackEarlier(OriginReturn one) =>
         All.Where(other => other.Origin == one.Origin).ToList() is { Count: MaxPerOrigin } same && same[0] == one;
 
-    /// <summary>Lets a transaction write the list too, and fail if the row was written since it was read.</summary>
+    /// <summary>
+    /// Extends a transaction so that it also writes the list, and fails if the list's row was written since it was
+    /// read.
+    /// </summary>
     public Transaction AddTo(Transaction transaction)
     {
         var key = Key.ToArray();

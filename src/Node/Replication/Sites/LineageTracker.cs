@@ -3,9 +3,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Prevents another site's table from being merged with the local one if the two only have their name in common. A link
-/// calls <see cref="Check"/> at each page until the table is followed. It calls <see cref="RecordMergeAsync"/> for each
-/// table that has passed or is followed, because the other table may merge with further sharings at any time.
+/// Prevents another site's table from being merged with the local one if the two only have their name in common. The
+/// link that pulls that site's changes calls <see cref="Check"/> for each response, until the table is followed: its
+/// initial copy is complete. It calls <see cref="RecordMergeAsync"/> for each table that has passed or is followed,
+/// because the other table may merge with further sharings at any time.
 /// </summary>
 /// <remarks>
 /// A sharing is one period in which one site shares a table, and its id is called its base. A table's

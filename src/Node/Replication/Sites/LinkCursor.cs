@@ -1,8 +1,10 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// A link's position in memory, and what it requests from there. It may be ahead of the position in the site's row,
-/// which is not written for every page. All revisions but <see cref="_rowRevision"/> are those of the other site.
+/// The in-memory state of the link that pulls another site's changes, one page (response) at a time: which revision to
+/// request next, and with which options. The durable position is in that site's <see cref="SiteRow"/>. The cursor may
+/// be ahead of it, because the row is not written for every page. All revisions but <see cref="_rowRevision"/> are
+/// those of the other site.
 /// </summary>
 internal sealed class LinkCursor(TimeProvider time)
 {
@@ -19,9 +21,9 @@ internal sealed class LinkCursor(TimeProvider time)
     private (ulong SiteId, long Revision) _wholeRowsUntil;
 
     /// <summary>
-    /// The other site's newest revision when the link first reached it, or reached it again; null until then. Up to
-    /// there the link also requests the echo: the changes that came from this site. This site may have lost them in a
-    /// rollback, and nothing shows that if the other site has removed its link meanwhile.
+    /// Pages normally omit the changes that came from this site. Those are called the echo. After a start or a failure
+    /// the link requests them too, because this site may have lost them in a rollback that nothing else reveals. It
+    /// does so up to this revision: the other site's newest at the first contact. Null until that contact.
     /// </summary>
     private long? _echoUntil;
 
@@ -31,18 +33,20 @@ internal sealed class LinkCursor(TimeProvider time)
     public long LastApplied => Next - 1;
 
     /// <summary>
-    /// The position of the transaction at <see cref="LastApplied"/>. If the other site later reports another one for
-    /// this revision, it was rolled back.
+    /// Identifies the transaction at <see cref="LastApplied"/>. If the other site later reports another one for this
+    /// revision, it was rolled back.
     /// </summary>
     public LinkPosition? Mark { get; private set; }
 
     /// <summary>
-    /// Whether the other site did more than store its links' positions in the revisions since the stored position.
-    /// If so, the new position is worth storing, because that site can then compact those revisions.
+    /// Whether the revisions since the stored position have any real write, and not only the other site's own
+    /// bookkeeping of positions. If so, the new position is worth storing: the other site can then compact them.
     /// </summary>
     public bool HasPassedWrites { get; private set; }
 
-    /// <summary>How long ago it started from the site's row, as it does after each write of that row.</summary>
+    /// <summary>
+    /// How long ago the cursor was reset to the stored position, which happens after each write of the site's row.
+    /// </summary>
     public TimeSpan SinceStored => time.GetElapsedTime(_startedAt);
 
     public bool NeedsEcho => _echoUntil is not { } until || Next <= until;

@@ -4,9 +4,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Identifies one transaction in a site's history, as links store and send it. After a rollback the same revision comes
-/// again, but on another timeline. The time tells the two apart where timelines can't: a site below state version 7 has
-/// none, and a leader that is rolled back together with its memory stays on the same one.
+/// Identifies one transaction in a site's history, so that a rollback of that site's disks can be detected. The link
+/// that pulls a site's changes remembers the position of the last transaction that it has applied. If the site later
+/// reports a different position for the same revision, it has lost that transaction, and has used the revision again.
+/// <para>
+/// Two things tell such transactions apart. The timeline is a random id that each new leader draws for its revisions.
+/// The time serves where that fails: a site below state version 7 has no timelines, and a leader that is rolled back
+/// together with its memory, as in a snapshot of a virtual machine, stays on the same one.
+/// </para>
 /// </summary>
 /// <param name="Revision">A transaction's revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>

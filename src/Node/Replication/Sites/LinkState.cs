@@ -4,8 +4,8 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The status of the link to another site, for operators, metrics and the leader's other jobs. Its timestamps are from
-/// the node's monotonic clock.
+/// The status of the link that pulls another site's changes, for operators, metrics and the leader's other jobs. Its
+/// timestamps are from the node's monotonic clock.
 /// </summary>
 /// <param name="Fault">Why it is stalled; null if it is not.</param>
 /// <param name="CaughtUpAt">
@@ -48,15 +48,15 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public ImmutableArray<AdvertisedTable> AdvertisedTables { get; init; } = [];
 
     /// <summary>
-    /// The head of the last page that reached the site's newest revision; null for none. All changes up to that head
-    /// have arrived. Its list of tables has only those that the link follows.
+    /// The other site's state (the head of its response) when the link last reached that site's newest revision; null
+    /// if it has not yet. Its list of tables has only those whose changes have all arrived up to there.
     /// </summary>
     public PageHead? CaughtUpHead { get; init; }
 
     /// <summary>What the comparison that runs here has found so far; null when none runs.</summary>
     public ComparedRows? Comparing { get; init; }
 
-    /// <summary>The number of the last comparison that the site has started.</summary>
+    /// <summary>The number of the last comparison of both sites' rows that the other site has started.</summary>
     public long RemoteRound { get; init; }
 
     /// <summary>What the site's own last comparison found; null for none.</summary>

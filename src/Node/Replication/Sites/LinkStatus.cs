@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>Keeps the <see cref="LinkState"/> of the link to a site, and logs when it stalls and resumes.</summary>
+/// <summary>
+/// Keeps the <see cref="LinkState"/> of the link that pulls another site's changes, and logs when that stalls and
+/// resumes. The link reports each page (response) here. A page's head has the other site's state.
+/// </summary>
 internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger log)
 {
     private const int ClockOffsetSamples = 4;

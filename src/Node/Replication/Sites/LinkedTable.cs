@@ -2,15 +2,18 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>A table on whose definition two sites agree.</summary>
+/// <summary>
+/// A table that this site and another one share, and on whose definition they agree, so that it can be replicated.
+/// <see cref="DefinitionSync"/> makes these from each response of the other site.
+/// </summary>
 /// <param name="Local">The table in this cluster.</param>
 /// <param name="RemoteDefinition">Its definition at the other site.</param>
 /// <param name="Advertised">Everything that the other site advertised about it.</param>
 internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, AdvertisedTable Advertised)
 {
     /// <summary>
-    /// Names the table, and the ids of its sharings here and there. When the initial copy is complete, this site stores
-    /// that in its own row about the other site (<see cref="SiteRow.Copied"/>).
+    /// The entry that is stored in <see cref="SiteRow.Copied"/> once the table's initial copy is complete. It has the
+    /// ids (bases) that the two sites drew when they started to share the table.
     /// </summary>
     public CopiedTable CopyRecord => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
 }

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
 /// The part of <see cref="LocalSite"/> (this cluster, as the links use it) that merges another site's changes into the
-/// local rows. Each entry also writes <c>site</c>, the local row about that site, which has the link's position.
+/// local rows. Each entry also writes <c>site</c>, the local row about that site, which has the link's position: the
+/// revision of that site up to which its changes are here.
 /// <para>
 /// Changes that are too long for one log entry are staged: written to the store in chunks that have no effect yet. With
 /// chunks of 4 MiB, changes of 10 MiB take three entries. Two stage a chunk each, and the third has the last 2 MiB, and

@@ -67,7 +67,9 @@ internal sealed partial record LocalSite(
         }
     }
 
-    /// <summary>The version of the merge rules that this site applies: 2 to 4, or null for version 1.</summary>
+    /// <summary>
+    /// The version of the logic by which this site merges rows (the merge rules): 2 to 4, or null for version 1.
+    /// </summary>
     public int? MergeRulesVersion
     {
         get
@@ -127,7 +129,10 @@ internal sealed partial record LocalSite(
     public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
-    /// <summary>Proposes a transaction that may fold origins, in the entry format that this requires.</summary>
+    /// <summary>
+    /// Proposes a transaction that may remove unused writer ids from rows' version vectors, in the entry format that
+    /// this requires.
+    /// </summary>
     public Task FoldOriginsAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfFoldedOrigins, stop);
 

@@ -6,26 +6,31 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Records that a site has started, caught up, and returned from its <see cref="SpareOrigin"/> to its usual one. A
-/// stamp supersedes all earlier writes of its origin. So if another copy of the site's disks has writes after
-/// <paramref name="Before"/> that no other site has received, a merge would discard them: they are stranded.
+/// Records that a site has restarted, caught up with the other sites, and returned from its <see cref="SpareOrigin"/>
+/// to its usual origin (the writer id in its writes to shared rows). All sites keep these records. They protect a site
+/// that is started twice from different copies of its disks. Each such start is called a run.
 /// </summary>
 /// <remarks>
 /// Example: site A writes the revisions 91 to 100 while it is cut off, and dies. A second run of A starts on a snapshot
 /// of revision 90, finds nothing later at B, and returns to the usual origin. B stores that return, with 90 as
-/// <c>Before</c>. Later the disks with revision 100 start again, and get the return from B. They have revision 90, but
-/// did not make that return, so the writes 91 to 100 are stranded.
+/// <c>Before</c>. A write counts as replacing all earlier writes of its row by the same origin. So the new writes of
+/// the second run seem to replace the writes 91 to 100, which nobody has read. Those are now stranded: a merge would
+/// discard them. If the disks with revision 100 start again, they learn that from the return that B has stored.
 /// </remarks>
 /// <param name="Origin">The usual origin.</param>
 /// <param name="Before">The site's last position before that start. Its time is 0 if it was compacted.</param>
 /// <param name="Time">When it returned, in microseconds since 1970.</param>
 internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time)
 {
-    /// <summary>The return that a site makes if it leaves its spare origin now; null without timelines.</summary>
+    /// <summary>
+    /// The return that a site makes if it leaves its spare origin now. It is null if the revision before the start has
+    /// no timeline (the id of one leader's term), by which other runs could recognize it.
+    /// </summary>
     public static OriginReturn? Of(IRowReader rows, OwnSite self)
     {
-        // SpareSince is the last revision before the switch to the spare origin. A job of the same leader may have
-        // written earlier, so the start lies where the timeline of the switch begins.
+        // Find the last revision before the restart. SpareSince is the last one before the switch to the spare origin,
+        // but background jobs may have written between the restart and the switch. The same leader wrote all of that,
+        // so go back to just before the first revision of its timeline.
         var switchRevision = self.SpareSince + 1;
         var firstAfterStart = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= switchRevision).First;
         var (timeline, revision) = rows.Timelines.At(firstAfterStart - 1);
@@ -57,15 +62,18 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
             return HasWritesAfter(rows, definitions, Math.Max(Before.Revision, confirmed), Before.Time);
         }
 
+        // The other run started from a revision that this one does not have. But a dropped, earlier return may have
+        // started from this history, so every unconfirmed write is then at risk.
         return mayHideEarlier
             && HasWritesAfter(rows, definitions, confirmed, LinkPosition.Of(rows, confirmed)?.Time ?? 0);
     }
 
     /// <summary>Whether any shared row has a write that <see cref="Origin"/> made after a revision.</summary>
     /// <remarks>
-    /// It reads the rows, because the log may be compacted. A record that changed after the revision, as by a merge,
-    /// still lists the origin's earlier writes. The record as of that revision rules those out, and where that is
-    /// compacted, <paramref name="time"/> does: the time of that revision or an earlier one.
+    /// It scans the rows' version vectors in <c>$versions</c>, because the log may be compacted. A vector that changed
+    /// after the revision, as by a merge, may still list an older write of the origin. Two filters rule that out: the
+    /// vector as of the revision, if the history still has it, and <paramref name="time"/>, which is the time of that
+    /// revision or an earlier one.
     /// </remarks>
     private bool HasWritesAfter(IRowReader rows, Definitions definitions, long revision, long time)
     {

@@ -4,16 +4,25 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
-/// <param name="Id">Names one history of it. It is also the origin of its writes while <c>Origin</c> is null.</param>
-/// <param name="Lineage">
-/// Its first id, which distinguishes a restored site from another cluster of the same name.
-/// </param>
+/// <summary>
+/// This cluster's identity as a site (a cluster that shares tables with others), stored in the row <c>$own</c> of
+/// <c>$sites</c>.
+/// </summary>
+/// <remarks>
+/// A site has three kinds of ids, which change on different occasions:
+/// <code>
+///          what it identifies                            when it changes
+/// Lineage  the site, among clusters of the same name     only with the name
+/// Id       the history in which its revisions count      also after a restore or a rollback of its disks
+/// Origin   the writer, in version vectors of shared rows also for a while after each restart of all nodes
+/// </code>
+/// All three start out as the same number.
+/// </remarks>
 /// <param name="Cluster">
 /// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
 /// site id.
 /// </param>
-/// <param name="Format">The newest page format that it accepts.</param>
+/// <param name="Format">The newest of the <see cref="PageFormats"/> that it accepts from other sites.</param>
 internal sealed record OwnSite(
     string Name,
     ulong Id,
@@ -22,17 +31,17 @@ internal sealed record OwnSite(
     byte Format = PageFormats.First
 )
 {
-    /// <summary>The version of the merge rules that this site applies: 2 to 4, or null for version 1.</summary>
+    /// <summary>The version of the logic by which this site merges rows: 2 to 4, or null for version 1.</summary>
     /// <remarks>
     /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease. Version 4
-    /// folds ended origins.
+    /// removes unused origins from version vectors.
     /// </remarks>
     [JsonPropertyName("rules")]
     public int? MergeRulesVersion { get; init; }
 
     /// <summary>
-    /// The origin that stamps its writes; null while <see cref="Id"/> does. It is a <see cref="SpareOrigin"/> unless it
-    /// equals <see cref="UsualOrigin"/>.
+    /// The writer id of its writes; null to use <see cref="Id"/>. While it differs from <see cref="UsualOrigin"/>, it
+    /// is a temporary <see cref="SpareOrigin"/>.
     /// </summary>
     public ulong? Origin { get; init; }
 
@@ -46,8 +55,9 @@ internal sealed record OwnSite(
     public long? SpareSince { get; init; }
 
     /// <summary>
-    /// Whether it has writes that a merge would take for replaced, because another run of this site went on without
-    /// them. Its links stay suspended until an operator runs <c>raftctl site name</c>.
+    /// Whether a merge could discard some of its writes, because this site has meanwhile run on an older copy of its
+    /// disks that lacked them (see <see cref="OriginReturn"/>). Its links stay suspended until an operator runs
+    /// <c>raftctl site name</c>.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasStrandedWrites { get; init; }

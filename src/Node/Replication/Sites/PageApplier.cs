@@ -5,9 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Applies a page of another site's change log, and decides when the link's position is stored. The cursor advances
-/// with every page, and the site's row only when that is worth a log entry. The other site is told the stored position,
-/// and retains its history from there on.
+/// Applies a page (one response) of another site's change log, and decides when to store the link's position: the
+/// revision of that site up to which its changes are here. The cursor in memory advances with every page. The stored
+/// position, in the local row about that site, advances only when that is worth a log entry. The other site is told the
+/// stored position, and retains its history from there on.
 /// </summary>
 /// <remarks>
 /// The changes are buffered in chunks, each of which becomes one log entry. Every such entry rewrites the site's row,
@@ -68,8 +69,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // table is stored even if it has no new row, as when a third site has delivered the write first.
         if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
         {
-            // This site relays IdleSince to third sites, or Mark if that is null. So while the link passes no writes,
-            // they see no change. Otherwise each stored position would make the next site store one, in a circle.
+            // This site reports its position to third sites, which store it. While the other site is idle, report the
+            // position from before (IdleSince) instead of the newest (Mark). Otherwise each stored position would make
+            // the next site store one, in an endless circle.
             var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
             await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }
@@ -146,9 +148,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // Sessions wait for stored positions, including the relayed ones of third sites. A session's token names the
-        // other site's last shared write, but a restarted node searches only MaxSkipped revisions back for that. It
-        // then names the revision at which it gave up, so the stored position must not lag further behind.
+        // A client's session may wait for a stored position, in two more cases. Its token may name a third site, whose
+        // position the other site relays. Or it may name a revision that only stored a position, if that site has had
+        // more than MaxSkipped of those in a row (see SharedRevision).
         var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
         var isBeyondSearch = head.Next - site.Position > SharedRevision.MaxSkipped;
         var helpsSessions = hasNewThirdSitePositions || isBeyondSearch;
@@ -156,8 +158,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     }
 
     /// <summary>
-    /// The relayed positions to store with a page. Those in its head are as of the other site's newest revision, so
-    /// they count only if the page reaches that.
+    /// The other site's positions in the logs of third sites, to store with a page. Those in its head are as of the
+    /// other site's newest revision, so they count only if the page reaches that.
     /// </summary>
     private static ImmutableArray<SitePosition>? RelayedAfter(SiteRow site, PageHead head) =>
         head.Next > head.Revision ? head.Relayed : site.Relayed;

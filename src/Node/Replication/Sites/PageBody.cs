@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Reads another site's response to a link, one <see cref="SitePage"/>, in chunks. A page has complete transactions,
-/// and one of them can be larger than the node's memory.
+/// Reads another site's response to a request for its changes, one <see cref="SitePage"/>, in chunks. A page has
+/// complete transactions, and one of them can be larger than the node's memory.
 /// </summary>
 /// <param name="maxBytes">The approximate length of a chunk.</param>
 /// <param name="time">Measures the idle timeout.</param>

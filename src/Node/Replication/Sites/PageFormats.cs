@@ -2,10 +2,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
+/// <summary>
+/// The format versions of a <see cref="SitePage"/>, the response in which one site sends its changes to another, and
+/// which of them a site accepts.
+/// </summary>
 /// <remarks>
-/// A cluster's state version decides its page format: 4 allows the first, 5 the second, and so on. Each page
-/// format has a version of the merge rules with the same number, which a site adopts once it needs it.
+/// A cluster's state version is the newest format of log entries that it may write. That decides its page format: 4
+/// allows the first, 5 the second, and so on. The logic that merges rows (the merge rules) has versions with the same
+/// numbers as the page formats.
 /// </remarks>
 internal static class PageFormats
 {
@@ -23,7 +27,10 @@ internal static class PageFormats
     /// </summary>
     public const byte Third = 3;
 
-    /// <summary>Lets records lack their ended origins. A site accepts it from state version 7 on.</summary>
+    /// <summary>
+    /// Lets a row's version vector omit the writer ids that are no longer in use. A site accepts it from state version
+    /// 7 on.
+    /// </summary>
     public const byte Fourth = 4;
 
     // State versions are numbers of entry formats. These are 5, 6 and 7.

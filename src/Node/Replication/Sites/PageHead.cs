@@ -5,9 +5,10 @@ using RaftCluster.Node.Core.Consistency;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The head of a <c>SitePage</c>: the state of the responding site, all as of one revision. Below, "it" is the
-/// responding site. If site A requests a page from B, then <c>Revision</c> and <c>Next</c> are revisions of B, and
-/// <c>Confirmed</c> is the revision of A up to which B has applied the changes.
+/// The JSON that starts each <c>SitePage</c>, the response to a site that pulls another one's changes. It has the state
+/// of the responding site, all as of one revision. Below, "it" is the responding site. If site A requests a page from
+/// B, then <c>Revision</c> and <c>Next</c> are revisions of B, and <c>Confirmed</c> is the revision of A up to which B
+/// has applied the changes.
 /// </summary>
 /// <param name="Site">Its name, its ids, and the newest page format that it accepts.</param>
 /// <param name="Version">The version of its program.</param>
@@ -77,8 +78,8 @@ internal sealed record PageHead(
     public long? MaxWeight { get; init; }
 
     /// <summary>
-    /// In the first page of a table copy: a record with the version vector that replaces the tombstones which it has
-    /// forgotten.
+    /// In the first page of a table copy: the version vector that covers all tombstones which it has removed from that
+    /// table, encoded as a <c>SharedRecord</c>.
     /// </summary>
     public byte[]? Forgotten { get; init; }
 
@@ -98,7 +99,7 @@ internal sealed record PageHead(
     /// </summary>
     public ImmutableArray<SitePosition>? Relayed { get; init; }
 
-    /// <summary>The number of the last comparison that it has started.</summary>
+    /// <summary>The number of the last comparison of both sites' rows that it has started.</summary>
     public long Round { get; init; }
 
     /// <summary>What its last comparison found; null for none.</summary>
@@ -136,11 +137,12 @@ internal sealed record PageHead(
 }
 
 /// <summary>
-/// A sharing, identified without its table's name. A head uses it for the tables that are not shared with the
-/// requesting site, which need not learn their names. A lineage uses it for the sharings that were left.
+/// Identifies a shared table without its name, by the id (base) that a site drew when it started to share it. A head
+/// uses it for the tables that are not shared with the requesting site, which need not learn their names.
+/// <see cref="TableLineage"/> uses it for the tables that a site has left.
 /// </summary>
-/// <param name="Base">The id (base origin) of its sharing there.</param>
-/// <param name="Edition">The edition of its definition.</param>
+/// <param name="Base">That id.</param>
+/// <param name="Edition">The counter of the changes to its definition.</param>
 internal sealed record OtherSharing(ulong Base, long Edition);
 
 /// <summary>A table that a site has left.</summary>

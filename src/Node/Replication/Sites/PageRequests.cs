@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Requests a link's pages from the other site, and checks that the expected site has responded, with a plausible
-/// clock.
+/// Sends the requests of the link that pulls another site's changes. It chooses the address and the timeout. In each
+/// page (response), it checks that the expected site has responded, and that its clock is plausible.
 /// </summary>
 internal sealed class PageRequests(string name, LocalSite local, SiteClient client, LinkStatus status)
 {

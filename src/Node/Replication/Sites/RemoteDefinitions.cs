@@ -5,8 +5,8 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Parses and validates the table definitions that another site advertises. Every page lists all of them, so each
-/// result is cached until its text changes.
+/// Parses and validates the table definitions that another site advertises. Every replication response (page) from that
+/// site lists all of them, so each result is cached until its text changes.
 /// </summary>
 internal sealed class RemoteDefinitions
 {

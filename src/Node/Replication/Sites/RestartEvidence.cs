@@ -3,13 +3,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Tells a starting node whether the site's origin is already settled, or whether its first leader must still decide on
-/// a <see cref="SpareOrigin"/>. Without evidence, the node assumes that the complete cluster has restarted.
+/// Tells a starting node whether only it has restarted, or the complete cluster. After a complete restart the disks may
+/// have been rolled back. So the first leader then chooses a new origin (the writer id in this site's writes to shared
+/// tables), and writes wait for that choice: see <see cref="SpareOrigin"/>. The origin is stored in the site's own row
+/// of <c>$sites</c>. Without evidence to the contrary, the node assumes a complete restart.
 /// </summary>
 /// <remarks>
-/// In a rolling restart, the leader goes on writing, and the restarted node soon applies a write that is newer than its
-/// own start. After a complete restart there is no such write, until the first leader has decided. A write's age is
-/// judged by the cluster's clock, which stamps the entries too.
+/// There are two kinds of evidence:
+/// <list type="number">
+/// <item>The node has applied a write that is newer than its own start. In a rolling restart that comes soon, because
+/// the leader goes on writing. After a complete restart, clients can't write before the leader has chosen.</item>
+/// <item>The site's own row was written by a leader that this node has seen alive. That serves an idle cluster.</item>
+/// </list>
+/// A timeline is the range of revisions that one leader has written in one term, from the revision <c>First</c> on.
 /// </remarks>
 internal sealed class RestartEvidence(LocalSite local)
 {
@@ -18,8 +24,8 @@ internal sealed class RestartEvidence(LocalSite local)
     private readonly long _startRevision = local.Store.Applied.Revision;
 
     /// <summary>
-    /// A term whose leader this node has seen alive since its start, so that the cluster has not restarted in or after
-    /// it; the maximum while none is known.
+    /// A term whose leader this node has seen alive since its start. No complete restart can have followed a write of
+    /// this term or a later one. Until a leader is seen, it is <c>long.MaxValue</c>, which no term reaches.
     /// </summary>
     private long _liveTerm = long.MaxValue;
 
@@ -36,27 +42,30 @@ internal sealed class RestartEvidence(LocalSite local)
     public bool HasClusterContinued(IRowReader rows)
     {
         var ownRowRevision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
-        return IsRowOfLiveTerm(rows, ownRowRevision) || IsAfterStart(rows, LastWriteAfterChoice(rows, ownRowRevision));
+        return IsOfLiveLeader(rows, ownRowRevision) || IsAfterStart(rows, LastWriteAfterChoice(rows, ownRowRevision));
     }
 
-    /// <summary>A leader that was alive after this node's start has written the row, so its choice holds.</summary>
-    private bool IsRowOfLiveTerm(IRowReader rows, long revision)
+    /// <summary>Whether a leader that was alive after this node's start has written a revision.</summary>
+    private bool IsOfLiveLeader(IRowReader rows, long revision)
     {
         var timeline = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= revision);
         return timeline.Id != 0 && timeline.Term >= Volatile.Read(ref _liveTerm);
     }
 
     /// <summary>
-    /// The last revision that counts as evidence. Another leader decides for itself, so any of its writes counts. If
-    /// this node leads, the decision is its own, and its background jobs may have written before it. So of its own
-    /// writes only that of the site's row counts.
+    /// The last revision that counts as evidence of the first kind. Any write of another leader counts, because that
+    /// leader sees to the origin itself. If this node leads, its background jobs may have written before it has chosen
+    /// an origin. So of its own term, only a write of the site's own row counts.
     /// </summary>
     private long LastWriteAfterChoice(IRowReader rows, long ownRowRevision) =>
         rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm
             ? Math.Max(last.First - 1, ownRowRevision)
             : rows.Position.Revision;
 
-    /// <summary>The revision alone is not enough, because a starting node still applies entries from before.</summary>
+    /// <summary>
+    /// Whether a revision was written after this node started. Its time is checked too, because a starting node still
+    /// applies older entries from its log.
+    /// </summary>
     private bool IsAfterStart(IRowReader rows, long revision) =>
         revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
 }

@@ -79,8 +79,9 @@ internal static class ShareAdvice
         + $"site list' at {site}";
 
     /// <summary>
-    /// This site has stranded writes, or was restored and may be a copy that runs beside the original. Other sites get
-    /// the text too, as the rejection of their requests, so it names the site instead of saying "here".
+    /// This site talks to no other one: a merge could delete some of its writes, or it was restored and may be a copy
+    /// that runs beside the original. Other sites get the text too, as the rejection of their requests, so it names the
+    /// site instead of saying "here".
     /// </summary>
     public static string OfSuspended(OwnSite site) =>
         site.HasStrandedWrites

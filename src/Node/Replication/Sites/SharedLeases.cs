@@ -61,7 +61,7 @@ internal static class SharedLeases
     {
         var revision = rows.Position.Revision;
 
-        // MergeRulesVersion is null under version 1 of the merge rules, which replicates no deadlines.
+        // MergeRulesVersion is null while the site merges rows like the oldest release, which replicates no deadlines.
         if (OwnSite.Read(rows)?.MergeRulesVersion is null)
         {
             return false;

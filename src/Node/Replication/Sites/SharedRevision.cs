@@ -4,18 +4,20 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Finds the revision of this site that a session token names for other sites: that of the last shared change. A read
-/// at another site waits until the link there has stored that position.
+/// Finds the revision that a session token tells other sites to wait for: the last one with a shared change, that is, a
+/// change of a shared row, a table's definition, or this site's identity. If the client moves to another site, its read
+/// waits until that site has recorded that it has replicated this revision.
 /// </summary>
 /// <remarks>
-/// Example: revision 100 writes a shared row, and 101 only stores a link's position. No link stores a new position just
-/// for 101, so a token with 101 would keep its reader waiting. It names 100.
+/// Example: revision 100 writes a shared row. Revision 101 is mere bookkeeping: it stores how far this site has
+/// replicated another one (a link's position). Other sites don't record that they have passed such a revision, so a
+/// reader with 101 in its token would wait in vain. The token names 100.
 /// </remarks>
 internal sealed class SharedRevision(IStateMachine store)
 {
     /// <summary>
-    /// How many revisions the search after a start goes back at most. <see cref="PageApplier"/> stores a position that
-    /// is further behind, so that a token from a search which has given up is reached too.
+    /// How many revisions the search of the log goes back at most. If it gives up, a token names a bookkeeping revision
+    /// after all. So <see cref="PageApplier"/> never lets a stored position lag by more than this.
     /// </summary>
     public const int MaxSkipped = 1000;
 
@@ -30,8 +32,8 @@ internal sealed class SharedRevision(IStateMachine store)
             return Math.Min(revision, known.Shared);
         }
 
-        // The store knows of no shared change since it was opened, so search the log before that, once for each
-        // opening.
+        // The store tracks shared changes only since it was opened, and has had none. So search the log before that
+        // point. The result is cached until the store is opened again.
         if (_lastSearch is not { } search || search.Opened != known.Opened)
         {
             _lastSearch = search = new Search(known.Opened, SkipBackOverPositions(known.Opened));
@@ -54,6 +56,7 @@ internal sealed class SharedRevision(IStateMachine store)
         return onlyPositions;
     }
 
+    /// <summary>Goes back from a revision to the last one that did more than store links' positions.</summary>
     private long SkipBackOverPositions(long revision)
     {
         using var rows = store.Read();

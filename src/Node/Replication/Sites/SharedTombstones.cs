@@ -9,8 +9,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
-/// row. Under the same conditions, the sweep folds a row's <see cref="EndedOrigins"/>: it moves them from the row's
-/// version vector to the table's, so that rows don't grow with each origin that a site has ever used.
+/// row. Under the same conditions, the sweep shortens the version vectors of rows. A site changes its origin (writer
+/// id) now and then, and the ones that it no longer uses (<see cref="EndedOrigins"/>) are folded: moved from the row's
+/// vector to the table's.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
 /// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and
@@ -19,7 +20,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
-/// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
+/// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
+/// null if they never have.
 /// </param>
 internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
@@ -29,14 +31,14 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     private const int BytesPerBatch = 1 << 20;
 
     /// <summary>For each table, up to where its last complete sweep could forget tombstones.</summary>
-    private readonly Dictionary<string, Horizon> _sweptHorizons = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, SweepLimit> _sweptLimits = new(StringComparer.Ordinal);
 
     /// <summary>Sweeps each table in which more tombstones may be forgotten than at its last sweep.</summary>
     public async Task SweepAsync(CancellationToken stop)
     {
-        foreach (var (table, horizon) in FindHorizons())
+        foreach (var (table, limit) in FindLimits())
         {
-            if (_sweptHorizons.GetValueOrDefault(table.Name) == horizon)
+            if (_sweptLimits.GetValueOrDefault(table.Name) == limit)
             {
                 continue;
             }
@@ -46,7 +48,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             while (keys is { } rest)
             {
                 var changes = new ArrayBufferWriter<byte>();
-                keys = CollectForgettable(table, rest, horizon, changes);
+                keys = CollectForgettable(table, rest, limit, changes);
                 if (changes.WrittenCount > 0)
                 {
                     // Forgetting uses the operation that merges another site's changes, with the sender 0 for none.
@@ -55,25 +57,25 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                     // The requirement makes the transaction fail if the table's definition has changed meanwhile.
                     var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
                     await (
-                        horizon.Folds
-                            ? local.FoldOriginsAsync(transaction, stop)
-                            : local.ProposeAsync(transaction, stop)
+                        limit.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop)
                     );
                 }
 
                 stop.ThrowIfCancellationRequested();
             }
 
-            _sweptHorizons[table.Name] = horizon;
+            _sweptLimits[table.Name] = limit;
         }
     }
 
-    /// <summary>Finds the horizon of each table for which this site has caught up with all others.</summary>
-    private List<(Table Table, Horizon Horizon)> FindHorizons()
+    /// <summary>
+    /// Finds how far each table may be swept, for the tables for which this site has caught up with all others.
+    /// </summary>
+    private List<(Table Table, SweepLimit Limit)> FindLimits()
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows);
-        var found = new List<(Table, Horizon)>();
+        var found = new List<(Table, SweepLimit)>();
         // Tables that merge by columns are left out. Their deleted rows keep more than a tombstone, such as the amounts
         // of sums, which later merges need and the table's one version vector could not hold.
         var tables = SitePageBuilder
@@ -85,7 +87,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
-                found.Add((table, new Horizon(rows.Position.Revision, long.MaxValue, Folds: false)));
+                found.Add((table, new SweepLimit(rows.Position.Revision, long.MaxValue, Folds: false)));
                 continue;
             }
 
@@ -104,7 +106,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 #if CHAOS
                 folds &= !Mutant.Is(SiteMutants.KeepEndedOrigins);
 #endif
-                found.Add((table, new Horizon(confirmedByAll, completeBefore, folds)));
+                found.Add((table, new SweepLimit(confirmedByAll, completeBefore, folds)));
             }
         }
 
@@ -123,7 +125,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>Scans a batch of records, and writes a change for each one that can be forgotten or folded.</summary>
     /// <returns>The remaining keys; null for none.</returns>
-    private KeyRange? CollectForgettable(Table table, KeyRange keys, Horizon horizon, ArrayBufferWriter<byte> changes)
+    private KeyRange? CollectForgettable(Table table, KeyRange keys, SweepLimit limit, ArrayBufferWriter<byte> changes)
     {
         using var rows = local.Store.Read();
         var (scanned, bytes) = (0, 0L);
@@ -138,15 +140,15 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             // is the latest in its version vector (Seen).
             var record = SharedRecord.Read(row.Value);
             if (
-                row.Revision <= horizon.ConfirmedByAll
+                row.Revision <= limit.ConfirmedByAll
                 && record.IsTombstone
-                && SharedRows.LatestTimeIn(record.Versions.Seen) < horizon.CompleteBefore
+                && SharedRows.LatestTimeIn(record.Versions.Seen) < limit.CompleteBefore
             )
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
                 bytes += row.Value.Length;
             }
-            else if (horizon.Folds && FindFoldable(rows, row, record, horizon) is { Origins.IsEmpty: false } ended)
+            else if (limit.Folds && FindFoldable(rows, row, record, limit) is { Origins.IsEmpty: false } ended)
             {
                 var fold = new SharedRecord(record.Key, RowVersions.Of(ended, versions: []));
                 new SiteChange(SiteChangeKind.Fold, table.Name, fold.ToArray()).WriteTo(changes);
@@ -158,20 +160,21 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     }
 
     /// <summary>
-    /// The ended origins of a row that may be folded. They must have ended in a record that all sites have confirmed.
-    /// The newest record of a busy row never is, so the one as of the confirmed revision is used.
+    /// The unused origins of a row that may be folded. All sites must have confirmed a state of the row in which they
+    /// were already unused. If the row has changed since the confirmed revision, its state as of that revision decides.
+    /// Otherwise a busy row could never be folded.
     /// </summary>
-    private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, Horizon horizon)
+    private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, SweepLimit limit)
     {
         var ended = EndedOrigins.In(record);
-        if (!ended.Origins.IsEmpty && row.Revision > horizon.ConfirmedByAll)
+        if (!ended.Origins.IsEmpty && row.Revision > limit.ConfirmedByAll)
         {
-            var isRetained = horizon.ConfirmedByAll >= Math.Max(1, rows.OldestRevision);
-            var confirmed = isRetained ? rows.Get(SystemTables.Versions, row.Key.Span, horizon.ConfirmedByAll) : null;
+            var isRetained = limit.ConfirmedByAll >= Math.Max(1, rows.OldestRevision);
+            var confirmed = isRetained ? rows.Get(SystemTables.Versions, row.Key.Span, limit.ConfirmedByAll) : null;
             ended = confirmed is null ? VersionVector.Empty : EndedOrigins.In(SharedRecord.Read(confirmed.Value));
         }
 
-        return ended.Origins.IsEmpty ? ended : ended.Where(write => write.Time < horizon.CompleteBefore);
+        return ended.Origins.IsEmpty ? ended : ended.Where(write => write.Time < limit.CompleteBefore);
     }
 
     /// <summary>Up to where a table's tombstones may be forgotten.</summary>
@@ -180,5 +183,5 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// The time, in microseconds since 1970, before which all their writes are here.
     /// </param>
     /// <param name="Folds">Whether all its sites can merge records that lack their folded origins.</param>
-    private readonly record struct Horizon(long ConfirmedByAll, long CompleteBefore, bool Folds);
+    private readonly record struct SweepLimit(long ConfirmedByAll, long CompleteBefore, bool Folds);
 }

@@ -15,10 +15,11 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
 
     /// <summary>Measures the backlog of one site; 0 revisions and no age if it has none.</summary>
     /// <remarks>
-    /// Revisions at its start that only store a link's position don't count. The other site does not confirm them on
-    /// their own, or two idle sites would keep storing each other's positions. So counting them would make an idle site
-    /// seem to lag. For example, a site has confirmed 100, the revisions 101 and 102 store positions, and 103 to 105
-    /// write rows. The backlog is 3 revisions, and as old as 103.
+    /// Revisions at its start don't count if they only store a link's position, that is, how far this site has
+    /// replicated another one. The other site does not confirm them on their own, or two idle sites would keep storing
+    /// each other's positions. So counting them would make an idle site seem to lag. For example, a site has confirmed
+    /// 100, the revisions 101 and 102 store positions, and 103 to 105 write rows. The backlog is 3 revisions, and as
+    /// old as 103.
     /// </remarks>
     /// <param name="rows">A read view.</param>
     /// <param name="shared">The tables that are shared with the site.</param>

@@ -10,7 +10,7 @@ internal enum ClaimVerdict
     /// <summary>It does, or nothing shows otherwise.</summary>
     Accepted,
 
-    /// <summary>The site is being asked. Meanwhile pages are served, but writes to a home are not.</summary>
+    /// <summary>The check is running. Meanwhile the sender may read changes, but its forwarded writes wait.</summary>
     Pending,
 
     /// <summary>It comes from a cluster that runs on a copy of the site's disks.</summary>
@@ -18,14 +18,18 @@ internal enum ClaimVerdict
 }
 
 /// <summary>
-/// Tells a site from a cluster that has started on a copy of its disks, and so has its id and its tokens. The site is
-/// the cluster at the addresses that an operator has registered.
+/// Checks that a request really comes from the site that it names. A cluster that is started on a copy of that site's
+/// disks, say for a test, has the same id and the same tokens. The real site is the one at the addresses that an
+/// operator has registered.
 /// </summary>
 /// <remarks>
-/// A site's requests carry a claim: its newest position. Each start begins a new timeline, so a copy's claim is on one
-/// that the site lacks. For a timeline that the link has not met, this node starts an inquiry: it asks the registered
-/// addresses whether they have the position. The claim is pending for a moment, and then accepted unless one has denied
-/// it, because a link that is cut in one direction must not stop the other.
+/// Each request carries a claim: the sender's newest revision, with its timeline. A timeline is a random id that each
+/// new leader draws for its revisions, so the copy's first write puts it on one that the real site lacks.
+/// <para>
+/// If a claim has an unknown timeline, this node starts an inquiry: it asks the registered addresses whether they have
+/// that revision on that timeline. If they deny it, the sender is a copy. If they don't respond in time, the claim is
+/// accepted, because a network that is cut in one direction must not stop replication in the other.
+/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="client">Sends requests to other sites.</param>
@@ -54,7 +58,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
     public static string Text(TimelinePosition position) =>
         string.Create(CultureInfo.InvariantCulture, $"{SiteIds.Text(position.Timeline)}.{position.Revision}");
 
-    /// <summary>Reads <see cref="Text"/>; null for any other text.</summary>
+    /// <summary>Parses the result of <see cref="Text"/>; null for any other text.</summary>
     public static TimelinePosition? Read(string? text) =>
         text?.Split('.') is [var id, var number]
         && SiteIds.Read(id) is { } timeline
@@ -72,7 +76,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
     /// <summary>Judges a request of a site by the position that it carries. It never waits.</summary>
     public ClaimVerdict Judge(SiteRow site, TimelinePosition claim)
     {
-        // Timeline 0 means no claim, as from an older release. The mark came from the registered addresses.
+        // Timeline 0 means no claim, as from an older release. Mark is the last position that this site has pulled from
+        // the registered addresses, so its timeline is known to be that of the real site.
         if (claim.Timeline == 0 || claim.Timeline == site.Mark?.Timeline)
         {
             return ClaimVerdict.Accepted;
@@ -157,12 +162,13 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
                 self = OwnSite.Read(rows)!;
             }
 
-            // Request the page after the claimed revision: Before, in its head, is then that site's own position at it.
-            // With wait=0s, the node first confirms that it is caught up. Before is null if the revision is compacted,
-            // which proves nothing. It is also null if that site has not reached the revision, which is a denial.
+            // Request the changes after the claimed revision. The response's Before is then the position of that
+            // revision in the responding site's history. With wait=0s, its node first confirms that it is caught up.
+            // Before is null in two cases: the revision is compacted, which proves nothing, or that site has not
+            // reached it, a denial.
             var query = string.Create(CultureInfo.InvariantCulture, $"from={claim.Revision + 1}&wait=0s");
             using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
-            var head = (await client.GetPageAsync(self, name, url, query, default, _timeout, body, stop)).Head;
+            var head = (await client.GetPageAsync(self, name, url, query, options: default, _timeout, body, stop)).Head;
             var isCompacted = head.Before is null && head.Revision >= claim.Revision;
             return head.Site.Name != name || isCompacted ? null : head.Before?.OnTimeline == claim;
         }

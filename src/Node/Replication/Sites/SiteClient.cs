@@ -72,7 +72,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         return _http.SendAsync(request, until, stop);
     }
 
-    /// <summary>Requests a page of changes from a site.</summary>
+    /// <summary>Requests a page from a site: one response with its state (the head) and some changes.</summary>
     /// <param name="self">This cluster.</param>
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The query string that selects the page.</param>

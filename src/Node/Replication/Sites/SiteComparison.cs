@@ -32,9 +32,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private byte[] _bookmark = [];
 
     /// <summary>
-    /// The change that merges the other site's vector of forgotten tombstones for the current table; null if it adds
-    /// nothing. A version that this vector covers counts as deleted if its row is missing here. So although it arrives
-    /// with the first page, it is applied after the last, or old rows that are still to be repaired would be discarded.
+    /// A site removes old tombstones, and keeps one version vector for each table that covers them. This change merges
+    /// the other site's vector for the current table; null if that adds nothing. It arrives with the first page, but is
+    /// applied after the last. A merge takes a missing row for deleted if the vector covers its version, so applying it
+    /// early would discard the rows that are still to be repaired.
     /// </summary>
     private SiteChange? _forgottenTombstones;
 

@@ -4,12 +4,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Keeps this cluster's <see cref="OwnSite"/> up to date: its id after a restore, and its page format after an upgrade.
+/// Keeps the row <see cref="OwnSite"/> up to date, which says who this cluster is among the sites that share tables. On
+/// the leader, <c>SiteService</c> polls it for two things: an id for a new or restored site, and the newest format of
+/// pages (replication responses) that the cluster accepts after an upgrade.
 /// </summary>
 /// <remarks>
-/// A site keeps its lineage for as long as its name. Its id names one history of it. This class draws a new id after a
-/// restore, and <c>SiteRollbackDetector</c> does so after a rollback. The id also stamps the site's writes, unless
-/// <see cref="SpareOrigin"/> has chosen another origin.
+/// A restored site has lost its latest writes, and will use their revision numbers again. Its new id tells the other
+/// sites that their positions in its log are void. It also keeps new writes from seeming to replace the lost ones. So
+/// clients may not write until the id is stored.
 /// </remarks>
 internal sealed class SiteIdentity
 {
@@ -26,7 +28,7 @@ internal sealed class SiteIdentity
         }
     }
 
-    /// <summary>Writes wait for this. If the site needs a new id, only <c>EnsureAsync</c> completes it.</summary>
+    /// <summary>Completes once the site has its id, or at once if it needs no new one. Writes wait for it.</summary>
     public Task Assigned => _assigned.Task;
 
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
@@ -36,8 +38,8 @@ internal sealed class SiteIdentity
         {
             if (FindNewIdentity() is { } identityUpdate)
             {
-                // First block the writes to the rows whose home this site is. With the new id clients may write, and a
-                // restored site may lack the latest versions of those rows.
+                // Clients may write as soon as the new id is stored. So first block writes to the rows that only this
+                // site may write (whose home it is), because a restored site may lack their latest versions.
                 await HomeManager.BlockWritesAsync(_local, leadershipEnded);
                 _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
             }
@@ -74,8 +76,9 @@ internal sealed class SiteIdentity
         var identityUpdate = identity.ToConditionalWrite(rows);
 
         // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
-        // suspends its links to all other sites, unless an operator has restored it with --replace-site. Stranded
-        // writes overrule that option: a merge could delete them, so the operator must first save the rows.
+        // suspends its links to all other sites, unless an operator has restored it with --replace-site. That option is
+        // ignored if the site has writes that a merge could delete (HasStrandedWrites), because the operator must first
+        // save those rows.
         var isRestored = self is not null;
         var otherSites = SiteRow.ReadAll(rows).Others;
         var sitesToSuspend = isRestored ? otherSites : [];

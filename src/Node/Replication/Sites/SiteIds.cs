@@ -5,9 +5,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Generates and formats origins: the 64-bit ids with which a site stamps its writes to shared rows. The upper 32 bits
-/// are a hash of the site's name, and the lower ones are random. So site A gets a different origin after a restore, and
-/// all its origins can still be traced to the name A.
+/// Generates and formats the 64-bit ids of sites (clusters that share tables). Such an id is called an origin when it
+/// names the writer of a shared row. The upper 32 bits are a hash of the site's name, and the lower ones are random. So
+/// site A gets a different origin after a restore, and all its origins can still be traced to the name A.
 /// </summary>
 internal static class SiteIds
 {
@@ -18,8 +18,8 @@ internal static class SiteIds
     private const ulong WithRows = 1UL << 31;
 
     /// <summary>
-    /// Generates a base origin: the id of a new sharing of a table, which also stamps the rows that the table already
-    /// has. One of its bits tells all sites whether there were any.
+    /// Generates a base origin: the id that a site draws each time that it starts to share a table. It also counts as
+    /// the writer of the rows that the table already has. One of its bits tells all sites whether there were any.
     /// </summary>
     public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
 

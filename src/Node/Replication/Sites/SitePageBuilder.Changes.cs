@@ -10,9 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The part of the page builder that turns one change in the local change log into what the requesting site ("the
 /// site") needs of it. The iterator that the methods get stands on that change.
 /// <para>
-/// Only changes of two system tables are sent: the rows' records in <c>$versions</c>, and the lost versions in
-/// <c>$conflicts</c>. A key of either starts with the shared table's name and a zero byte. <c>$conflicts</c> also lists
-/// open conflicts. Those are read as records without versions, which <c>Add</c> leaves out.
+/// Only changes of two system tables are sent: the rows' records (their versions and version vectors) in
+/// <c>$versions</c>, and the versions that lost a conflict in <c>$conflicts</c>. A key of either starts with the shared
+/// table's name and a zero byte. <c>$conflicts</c> also lists open conflicts. Those are read as records without
+/// versions, which <c>Add</c> leaves out.
 /// </para>
 /// <para>
 /// <c>_rows</c> is the read view, <c>_tables</c> has the tables that are shared with the site, and <c>Format</c> is the
@@ -42,7 +43,8 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
-        // The key without a row's key holds the table's vector of forgotten tombstones, which only a copy sends.
+        // The key without a row's key holds the version vector that covers the table's removed tombstones. Only a table
+        // copy sends that.
         var hasNoRowKey = iterator.Key.IndexOf((byte)0) == iterator.Key.Length - 1;
         if (hasNoRowKey || SharedTableOf(iterator.Key) is not { } table)
         {
@@ -69,7 +71,8 @@ internal sealed partial class SitePageBuilder
 
     private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
     {
-        // The site from which a record came gets it back only if it requests the echo. A local write has the sender 0.
+        // The site from which a record came gets it back only on request (the echo), in case it has lost it. A local
+        // write has the sender 0.
         var sender = SharedRecord.SenderOf(stored.Span);
         var sendsEcho = SendsEcho;
 #if CHAOS
@@ -96,7 +99,7 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>
     /// Whether to send only the difference from the row's previous record, which the site has usually received or sent.
-    /// That is done for large merged rows with branches.
+    /// That is done for large rows that are merged by columns, in the form with a branch for each concurrent write.
     /// </summary>
     private bool IsWorthDelta(SharedRecord record, int storedLength) =>
         SendsDeltas && record.Versions.Merged is { IsBranched: true } && storedLength >= RecordDelta.MinBaseLength;

@@ -4,10 +4,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// The part of the page builder that reads a page from the change log, transaction by transaction. The requesting site
-/// ("the site") gets every transaction on the tables that both share, in this cluster's order, including those that
-/// came from third sites. So each transaction arrives after everything that its writer had seen, whichever link
-/// delivers it first.
+/// The part of the page builder that reads a page (the response to a site that pulls changes) from the change log,
+/// transaction by transaction. The requesting site ("the site") gets every transaction on the tables that both share,
+/// in this cluster's order, including those that came from third sites. So each transaction arrives after everything
+/// that its writer had seen, whichever link delivers it first.
 /// <para>
 /// <c>_rows</c> is the read view, <c>Head</c> the page's head as of that view, and <c>_changes</c> the buffer of the
 /// page's changes. <c>ExpandedLength</c> is that buffer's length with whole rows in place of deltas. The methods

@@ -11,11 +11,12 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Builds one page, the response to another site's link: a head with this site's state, and a list of changes. This
-/// file builds the head, and appends records in the format that the requesting site accepts. The records come from one
-/// of two sources. <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and
-/// <c>SitePageBuilder.Changes.cs</c> selects what to send of it. <see cref="TablePageReader"/> reads a table at one
-/// revision, for an initial copy or a comparison.
+/// Builds one page, the response to another site that pulls this one's changes: a head with this site's state, and a
+/// list of changes. A change usually has a record: a row's value with its versions and expiries. This file builds the
+/// head, and appends records in the format that the requesting site accepts. The records come from one of two sources.
+/// <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and <c>SitePageBuilder.Changes.cs</c> selects
+/// what to send of it. <see cref="TablePageReader"/> reads a table at one revision, for an initial copy or a
+/// comparison.
 /// </summary>
 /// <remarks>
 /// Three of <see cref="PageFormats"/> meet here. The requester's (<see cref="Format"/>) decides what is left out of a
@@ -183,7 +184,8 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Describes the tables that are shared with the requesting site.</summary>
     /// <param name="remoteBases">
-    /// For a table and its local base origin, the base origin of the requesting site's sharing that was copied into it.
+    /// Each site draws an id (a base) when it starts to share a table. This maps a table and its base here to its base
+    /// at the requesting site, for the tables that this site has copied from there.
     /// </param>
     /// <param name="lineageOf">
     /// Returns a table's lineage as text: the sharings that it has merged with or left. By that the requesting site
@@ -237,8 +239,9 @@ internal sealed partial class SitePageBuilder
     /// <summary>Removes from a record what a requesting site with an older page format can't read.</summary>
     private SharedRecord FitToFormat(SharedRecord record)
     {
-        // The first format can't express the branches of a merged row, and removing them would lose writes. So the page
-        // is marked as the second, and a site that reads only the first stalls at it until it is upgraded.
+        // A row that is merged by columns may keep a branch (a set of columns) for each concurrent write. The first
+        // format can't express branches, and removing them would lose writes. So the page is marked as the second, and
+        // a site that reads only the first stalls at it until it is upgraded.
         if (record.Versions.Merged is { IsBranched: true })
         {
             RequiredFormat = PageFormats.Second;

@@ -7,18 +7,24 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Tells whether this node has all that a client's session has seen at other sites, as of one revision. It goes by the
-/// links' stored positions, which are in the same entries as the rows, so any node can tell.
+/// A snapshot of how far this site has replicated the other sites. <c>SiteWaits</c> asks it whether all changes that a
+/// client's session has seen elsewhere have arrived. The link that pulls another site's changes stores its position in
+/// the same log entry as the rows, so a follower can tell as well as the leader.
 /// </summary>
 /// <remarks>
-/// Example: a client writes at site B, and gets a session token with revision 120 of B. Its read at A waits until the
-/// link to B has stored the position 120, or the link to C has relayed it: C had revision 120 of B when it sent a page
-/// that A has applied. A token names a site by its lineage (its first id), whose upper half is a hash of its name.
+/// Example: a client writes at site B, and gets a session token with revision 120 of B. Its read at A may go on in
+/// either of two cases:
+/// <list type="bullet">
+/// <item>A's link to B has stored the position 120 or a later one.</item>
+/// <item>A has applied all changes of a third site C, up to a point at which C had revision 120 of B. C passes on the
+/// changes of B, and reports how far it has them. That is a relayed position.</item>
+/// </list>
+/// A position names its site by the lineage: the site's first id, whose upper 32 bits are a hash of the site's name.
 /// </remarks>
 internal sealed class SiteProgress
 {
     private readonly Link[] _links;
-    private readonly Dictionary<string, Table> _shared;
+    private readonly Dictionary<string, Table> _sharedTables;
 
     /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
     private readonly Dictionary<ulong, string> _namesByLineage = [];
@@ -27,13 +33,15 @@ internal sealed class SiteProgress
     {
         Revision = rows.Position.Revision;
         _links = [.. SiteRow.ReadAll(rows).Others.Select(static site => new Link(site))];
-        _shared = SitePageBuilder
+        _sharedTables = SitePageBuilder
             .SharedTables(rows, definitions)
             .ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        var names = _shared
+        var names = _sharedTables
             .Values.SelectMany(static table => table.Definition.Sites)
             .Concat(_links.Select(static link => link.Site.Name))
             .ToHashSet(StringComparer.Ordinal);
+
+        // A hash can't be reversed, so try each known name on each lineage.
         foreach (var position in _links.SelectMany(static link => link.Positions))
         {
             if (names.FirstOrDefault(name => IsNamed(position.Lineage, name)) is { } name)
@@ -43,17 +51,18 @@ internal sealed class SiteProgress
         }
     }
 
+    /// <summary>The local revision of this snapshot.</summary>
     public long Revision { get; }
 
-    public IEnumerable<string> SharedTables => _shared.Keys;
+    public IEnumerable<string> SharedTables => _sharedTables.Keys;
 
     /// <summary>
-    /// On the responding site: its positions in the logs of third sites, for <see cref="PageHead.Relayed"/>; null if
-    /// the tables have no third site.
+    /// The sending side of relayed positions: how far this site has replicated third sites, to report to the site that
+    /// pulls its changes (<see cref="PageHead.Relayed"/>). Null if no table has a third site.
     /// </summary>
-    /// <param name="requester">The site that reads the pages.</param>
-    /// <param name="rows">The responding site's rows.</param>
-    /// <param name="tables">The tables that it shares with the requester.</param>
+    /// <param name="requester">The site that pulls the changes.</param>
+    /// <param name="rows">This site's rows.</param>
+    /// <param name="tables">The tables that this site shares with the requester.</param>
     public static ImmutableArray<SitePosition>? RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
     {
         if (tables.All(static table => table.Definition.Sites.Length <= 2))
@@ -67,8 +76,9 @@ internal sealed class SiteProgress
             var common = tables.Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
             if (common.Count > 0)
             {
-                // A link's position says nothing of a table that it does not follow, so 0 is reported then. IdleSince
-                // is the mark from before a link fell idle. A rising mark would keep idle sites storing positions.
+                // Mark is the link's position. Revision 0 is reported instead while the link skips any of the common
+                // tables. While the link is idle, its last position before that (IdleSince) is reported. Otherwise each
+                // stored position would make the requester store one too, and idle sites would never rest.
                 var mark = common.TrueForAll(new Link(site).Follows) ? site.IdleSince ?? site.Mark : null;
                 relayed.Add(new SitePosition(site.Lineage, site.Id, mark?.Revision ?? 0, mark?.Time ?? 0));
             }
@@ -77,7 +87,7 @@ internal sealed class SiteProgress
         return relayed.ToImmutable();
     }
 
-    public bool IsShared(string table) => _shared.ContainsKey(table);
+    public bool IsShared(string table) => _sharedTables.ContainsKey(table);
 
     /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
     public string? NameOf(ulong lineage) => _namesByLineage.GetValueOrDefault(lineage) ?? NameOfNewLink(lineage);
@@ -85,12 +95,12 @@ internal sealed class SiteProgress
     /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
     /// <param name="seen">The session's positions.</param>
     /// <param name="table">
-    /// The table of the request. If it is shared, only its own sites count, and only the links that follow it. For any
-    /// other name all sites count, because one of them may have just shared such a table.
+    /// The table of the request. If it is shared, only the sites that share it are checked. For any other name all
+    /// sites are, because one of them may have just created and shared a table of that name.
     /// </param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
-        var shared = _shared.GetValueOrDefault(table);
+        var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
         {
             if (NameOf(position.Lineage) is { } name && Counts(name) && !HasArrived(position, shared))
@@ -104,13 +114,17 @@ internal sealed class SiteProgress
         bool Counts(string site) => shared is null || shared.Definition.Sites.Contains(site);
     }
 
+    /// <summary>Whether a lineage belongs to the site with this name.</summary>
     private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
 
     /// <summary>A site that has never responded is known by its name alone.</summary>
     private string? NameOfNewLink(ulong lineage) =>
         Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
 
-    /// <summary><c>Covers</c> compares revisions under one id. A later time counts too, as after a restore.</summary>
+    /// <summary>
+    /// Whether some link has reached what a session has seen at one site. If a table is given, that link must also
+    /// follow it.
+    /// </summary>
     private bool HasArrived(in SitePosition seen, Table? table)
     {
         foreach (var link in _links)
@@ -134,10 +148,14 @@ internal sealed class SiteProgress
 
         public SiteRow Site { get; } = site;
 
-        /// <summary>Its own position, and those of the third sites whose changes it has passed on.</summary>
+        /// <summary>The position in that site's log, followed by the positions that it has relayed.</summary>
         public SitePosition[] Positions { get; } =
         [new(site.Lineage, site.Id, site.Position, site.Mark?.Time ?? 0), .. site.Relayed ?? []];
 
+        /// <summary>
+        /// Whether the link applies a table's changes, which it does once the initial copy is complete. <c>Base</c> and
+        /// <c>LocalBase</c> identify the table for as long as it stays shared.
+        /// </summary>
         public bool Follows(Table table) => _copiedBases.Contains(table.Definition.Sharing.Base);
     }
 }

@@ -7,13 +7,18 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Detects from a page's head that this site's history has split. Either it was rolled back: another site has
-/// transactions from it that it no longer has itself. Or another run of it has gone on without its writes, which are
-/// then stranded (<see cref="OriginReturn"/>).
+/// Detects that this site's disks have been swapped for another copy, and gives the site a new id. The evidence is in
+/// the head of each page (replication response) from another site, which reports what that site knows of this one.
+/// There are two cases:
+/// <list type="bullet">
+/// <item>A rollback: the disks are older, and the other site has transactions that this one has lost.</item>
+/// <item>Stranded writes: this site has meanwhile run on an older copy, which lacked some of the writes here. A merge
+/// could discard those. The other run has left an <see cref="OriginReturn"/> (a "return") at the other sites.</item>
+/// </list>
 /// </summary>
 /// <remarks>
 /// Example: site B has applied the changes of A up to revision 100, and then the disks of A are rolled back to revision
-/// 90. The next page from B confirms revision 100, which A does not have, or has on another timeline. So A takes a new
+/// 90. The next page from B confirms revision 100, which A does not have, or has written anew since. So A takes a new
 /// id. The link at B then discards its position, and copies the tables of A again.
 /// </remarks>
 /// <param name="local">This cluster.</param>
@@ -21,7 +26,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 {
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>The confirmation in the last page that showed no rollback.</summary>
+    /// <summary>The revision of this site that the last page confirmed, if that showed no rollback.</summary>
     private (long Confirmed, LinkPosition? Mark) _lastChecked;
 
     /// <summary>
@@ -52,7 +57,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             return false;
         }
 
-        // A follower may have sent the other site a revision that this leader has yet to apply.
+        // A follower may have sent the other site a revision that this leader has yet to apply, so check again.
         await CatchUpAsync(stop);
         if (!ShowsLostTransaction(head))
         {
@@ -74,14 +79,14 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         CancellationToken stop
     )
     {
-        var (known, news) = FindNews(shown);
-        if (news.Count == 0)
+        var (known, newReturns) = FindNewReturns(shown);
+        if (newReturns.Count == 0)
         {
             return false;
         }
 
         // This run has stored its own returns. So a new one with this site's name is from another run.
-        var ofOtherRuns = news.FindAll(one => SiteNames.AreOfOneSite(one.Origin, self.Id));
+        var ofOtherRuns = newReturns.FindAll(one => SiteNames.AreOfOneSite(one.Origin, self.Id));
 #if CHAOS
         ofOtherRuns = Mutant.Is(SiteMutants.OverlookStrandedWrites) ? [] : ofOtherRuns;
 #endif
@@ -99,8 +104,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         return false;
     }
 
-    /// <returns>The list with the shown returns, and those in it that are not stored yet.</returns>
-    private (KnownReturns Known, List<OriginReturn> News) FindNews(ImmutableArray<OriginReturn> shown)
+    /// <returns>The stored returns united with those in the head; and those of them that are not stored yet.</returns>
+    private (KnownReturns Known, List<OriginReturn> New) FindNewReturns(ImmutableArray<OriginReturn> shown)
     {
         using var rows = local.Store.Read();
         var stored = KnownReturns.Read(rows);
@@ -112,9 +117,9 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     {
         using var rows = local.Store.Read();
 
-        // Only a write that all sites have confirmed is safe. A single site may have confirmed it before it heard of
-        // the other run, and have replaced it since. The stored list has a limit, and a return that was dropped from it
-        // (MayLackEarlier) may have started at any revision. StrandsWrites then checks all unconfirmed writes.
+        // Only a write that all sites have confirmed is safe. If just one site has it, a write of the other run may
+        // have replaced it there since. MayLackEarlier says that the list is full, so that older returns may have been
+        // dropped. StrandsWrites then checks all unconfirmed writes.
         var confirmed = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
         return ofOtherRuns.Exists(one =>
             one.StrandsWrites(rows, local.Definitions, confirmed, mayHideEarlier: known.MayLackEarlier(one))
@@ -171,7 +176,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         using var rows = local.Store.Read();
 
         // Three signs: the transaction that replaced this site's id is lost; the confirmed revision is missing here;
-        // or it has another timeline or time. The last sign needs a mark, which not every confirmation has.
+        // or it has another timeline or time. Only ConfirmedMark can show the last sign, and a head may lack it.
         return head.IsIdRetired == true
             || head.Confirmed > rows.Position.Revision
             || head.ConfirmedMark?.IsLostIn(rows) == true;

@@ -19,7 +19,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
 /// <param name="Position">The revision of that cluster up to which its changes are here.</param>
 /// <param name="Copied">
-/// The tables whose initial copy is complete. An entry that the link no longer follows has <c>LocalBase</c> 0.
+/// The tables whose initial copy is complete, so that the link applies their changes. If it has stopped doing so, the
+/// entry has <c>LocalBase</c> 0.
 /// </param>
 /// <param name="Id">The id of the history in which <c>Position</c> counts; 0 before its first response.</param>
 /// <param name="Lineage">
@@ -47,15 +48,15 @@ internal sealed record SiteRow(
     public LinkPosition? Mark { get; init; }
 
     /// <summary>
-    /// The <see cref="Mark"/> from before the link fell idle; null unless it is. An idle link passes only revisions
-    /// that store positions. This is relayed to third sites in place of the mark, or a ring of idle sites would keep
-    /// storing each other's positions.
+    /// The last <see cref="Mark"/> before the other site fell idle; null unless it is idle. An idle site writes nothing
+    /// but its own links' positions. This site reports this value to third sites in place of the rising mark. Otherwise
+    /// each stored position would make the next site store one, in an endless circle.
     /// </summary>
     public LinkPosition? IdleSince { get; init; }
 
     /// <summary>
-    /// Its positions in the logs of third sites. Their changes up to there have come here in its pages, for the tables
-    /// in <c>Copied</c>. Null for none.
+    /// How far the other site had replicated third sites; null for none. It passes their changes on, so those have
+    /// arrived here too, for the tables in <c>Copied</c>.
     /// </summary>
     public ImmutableArray<SitePosition>? Relayed { get; init; }
 
@@ -79,8 +80,8 @@ internal sealed record SiteRow(
     public long? GapTime { get; init; }
 
     /// <summary>
-    /// Whether this cluster was restored or has stranded writes, and no operator has permitted it to talk to that site
-    /// yet.
+    /// Whether this cluster must not talk to that site until an operator permits it. That is set after a restore, or if
+    /// a merge could discard local writes (<see cref="OwnSite.HasStrandedWrites"/>).
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsSuspended { get; init; }

@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
 /// The loops that run while this node leads: one manages the links, and three clean up. <c>_local</c> is this cluster,
-/// and <c>_links</c> has the running links by the name of their site. <c>CaughtUpHeadOf</c> returns the head of a
-/// site's last page if all its changes up to there have arrived, and otherwise null.
+/// and <c>_links</c> has the running links by the name of their site. <c>CaughtUpHeadOf</c> returns another site's
+/// state as of the last time that all its changes had arrived here; null if they never have.
 /// </content>
 internal sealed partial class SiteService
 {
@@ -81,7 +81,8 @@ internal sealed partial class SiteService
         // A new or restored site gets its id.
         await _identity.EnsureAsync(leadershipEnded);
 
-        // The first leader after a restart of all nodes switches to a spare origin, in case the disks were rolled back.
+        // The first leader after a restart of all nodes switches to a spare origin (a temporary writer id), in case the
+        // disks were rolled back.
         await _origin.AcquireAsync(leadershipEnded);
 
         string[] configured;
@@ -112,6 +113,8 @@ internal sealed partial class SiteService
         // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
         await _homes.UnblockAndTakeOverAsync(leadershipEnded);
         await _origin.ReleaseAsync(leadershipEnded);
+
+        // With --strict-homes, write once in each term, so that a restarted follower sees that the origin is chosen.
         await _origin.ShowChoiceAsync(leadershipEnded);
         Warnings.LogNew();
     }

@@ -8,9 +8,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/> to
-/// each other site, and runs the cleanup jobs for tombstones, lost versions and orphaned rows (those on a lease that no
-/// site will end). In a cluster that shares nothing, it only polls.
+/// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/>
+/// that pulls the changes of each other site, and cleans up: old tombstones, versions that lost a conflict, and rows on
+/// a lease that no site will end. In a cluster that shares nothing, it only polls.
 /// </summary>
 /// <remarks>This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops.</remarks>
 internal sealed partial class SiteService : IAsyncDisposable
@@ -82,9 +82,10 @@ internal sealed partial class SiteService : IAsyncDisposable
     public bool IsLeader => _local.Consensus.LedTerm != 0;
 
     /// <summary>
-    /// Whether this site may stamp writes. A stamp counts as replacing all earlier writes of its origin, so a site that
-    /// may have lost writes needs another origin first. After a restore that is a new id. After a restart of all nodes,
-    /// whose disks may have been rolled back, it is a spare origin.
+    /// Whether clients may write. Other sites take a write to replace all earlier writes of its row by the same origin
+    /// (writer id). So a site that may have lost writes needs another origin first. After a restore that is its new id.
+    /// After a restart of all nodes, whose disks may have been rolled back, it is a temporary
+    /// <see cref="SpareOrigin"/>.
     /// </summary>
     public bool HasIdentity => _identity.Assigned.IsCompleted && _origin.IsSafe();
 
@@ -106,8 +107,9 @@ internal sealed partial class SiteService : IAsyncDisposable
     }
 
     /// <summary>
-    /// The claim for a write to a home (<see cref="SiteClaims"/>). A copy of this cluster's disks has the same
-    /// position until the first write after the start, which chooses the origin. So this waits briefly for that write.
+    /// This site's newest position, to send with a forwarded write. The receiver uses it to tell this cluster from one
+    /// that runs on a copy of its disks (<see cref="SiteClaims"/>). The two have the same position until the first
+    /// write after their start, which chooses the origin. So this waits briefly for that write.
     /// </summary>
     public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
     {

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>A risk to the rows of shared tables. Only that of stranded writes also stops this site's links.</summary>
+/// <summary>A risk to the rows of shared tables, for operators.</summary>
 /// <param name="Kind">The risk as a code, for metrics.</param>
 /// <param name="Site">The site that causes it.</param>
 /// <param name="Text">The risk, and what to do.</param>
@@ -53,8 +53,9 @@ internal sealed partial class SiteWarnings(
             return found;
         }
 
-        // Stranded writes set SetBackTime too, but OfRollback advises 'raftctl site name', which gives those writes up.
-        // OfSuspended says to save the rows first. This warning lasts until the operator runs that command.
+        // Writes are stranded if a merge could delete them, because this site has meanwhile run on an older copy of its
+        // disks. That sets SetBackTime too, but needs other advice than a plain rollback: save the rows before running
+        // 'raftctl site name'. The warning lasts until the operator runs that command.
         if (self.HasStrandedWrites)
         {
             found.Add(new SiteWarning(RolledBack, self.Name, ShareAdvice.OfSuspended(self)));

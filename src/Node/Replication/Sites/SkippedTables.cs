@@ -2,10 +2,13 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>The tables that one of two sites shares with the other, and that a comparison had to leave out.</summary>
+/// <summary>
+/// The tables that one of two sites shares with the other, and that the periodic comparison of their rows had to leave
+/// out.
+/// </summary>
 /// <param name="Count">How many there are.</param>
 /// <param name="First">
-/// The first ones by name. Every page between the sites repeats them, so only a few are listed.
+/// The first ones by name. Every replication response repeats them, so only a few are listed.
 /// </param>
 internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> First)
 {

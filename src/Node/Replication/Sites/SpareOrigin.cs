@@ -9,8 +9,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// has caught up with all other sites.
 /// </summary>
 /// <remarks>
-/// A stamp claims to supersede all earlier writes of its origin. A starting cluster can't tell whether its folders were
-/// rolled back, and under its usual origin it would replace the writes that it has lost without a conflict.
+/// Each write of a shared row has a stamp: its time and its origin. Other sites take a write to replace all earlier
+/// writes of that row by the same origin. A starting cluster can't tell whether its disks were rolled back. Under its
+/// usual origin, it would then silently replace writes that it has lost and never read.
 /// <para>
 /// Example: site A writes a row, B receives that write, and the disks of A are rolled back to before it. Now A writes
 /// the row again. Under the same origin, B would take the new write as the successor of the first, and drop the first.
@@ -24,14 +25,17 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <code>
 /// undecided  Writes wait. This ends when the node finds that a leader has chosen the origin (RestartEvidence), or
 ///            when it leads and chooses one itself.
-/// switched   Only on a leader that has chosen a spare origin. Writes wait a moment for the other sites. So with
-///            working links no row gets that origin, and a home has its lost writes back before it writes.
-/// decided    WritesMayPass, under whichever origin the row names.
+/// switched   Only on a leader that has chosen a spare origin. Writes wait a moment for the other sites. If those
+///            respond, the site has its lost writes and its usual origin back before any client writes.
+/// decided    Writes pass (WritesMayPass), under whichever origin the site's row names.
 /// </code>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-/// <param name="blocksHomes">The option <c>--strict-homes</c>: a home writes only once it has caught up.</param>
+/// <param name="blocksHomes">
+/// The option <c>--strict-homes</c>. After a complete restart, it blocks writes to the rows whose home this site is
+/// (which only it may write), until it has caught up.
+/// </param>
 internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf, bool blocksHomes)
 {
     /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
@@ -58,7 +62,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// </summary>
     private bool IsSupported => Writable.At(local.Consensus.StateVersion).SpareOrigin;
 
-    /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
+    /// <summary>Whether clients may write, because the origin for the time since this start is chosen.</summary>
     public bool IsSafe()
     {
         if (WritesMayPass.IsCompleted || !IsSupported)
@@ -82,9 +86,9 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// Runs once at the start, and waits for a live leader. An idle cluster writes nothing by which this node could
-    /// tell a rolling restart from a complete one. So each leader writes once (<see cref="ShowChoiceAsync"/>), and this
-    /// node looks for that write. That is worth its cost only if a needless spare origin would block the homes.
+    /// Runs once at the start, and only with <c>--strict-homes</c>, where a needless spare origin would block writes.
+    /// In an idle cluster, no new write tells this node that only it has restarted. So each leader rewrites the site's
+    /// row once (<see cref="ShowChoiceAsync"/>). This finds the term of the current leader, to recognize that write.
     /// </summary>
     public Task FindLiveLeaderAsync(CancellationToken stop) =>
         blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
@@ -147,8 +151,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// </summary>
     public async Task ReleaseAsync(CancellationToken stop)
     {
-        // Checked before the release. A link that caught up between the two would otherwise let writes pass under a
-        // spare origin that is about to end.
+        // Check the links before trying to release. In the other order, a link could catch up between the two steps,
+        // and the waiting writes would needlessly pass under the spare origin.
         var endsWait = IsWaitingForSites && HasEachLinkCaughtUpOrFailed();
         if (FindRelease() is { } release)
         {
@@ -167,6 +171,10 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return OwnSite.Read(rows)?.ToConditionalWrite(rows);
     }
 
+    /// <summary>
+    /// A link has a <c>CaughtUpHead</c> once it has reached the other site's newest revision. The fault <c>Starting</c>
+    /// only means that it has no result yet.
+    /// </summary>
     private bool HasEachLinkCaughtUpOrFailed()
     {
         using var rows = local.Store.Read();
@@ -186,7 +194,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return null;
         }
 
-        // Any linked site may have been added to a table by a change that this one has lost.
+        // Wait for every linked site, even one that shares no table: the rollback may have erased the change that
+        // shared one with it.
         var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
         var hasHeardAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
         if (!hasHeardAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
@@ -194,13 +203,15 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return null;
         }
 
-        // A changed definition may have dropped a site that was never heard. That site may return with lost writes of
-        // the usual origin, so the spare one takes its place for good.
+        // If a table was redefined meanwhile, that may have removed a site with which this one never caught up. That
+        // site may come back with lost writes of the usual origin. So the usual origin is never safe again, and the
+        // spare one becomes the usual one.
         var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
         var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
         var release = (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
 
-        // A return is recorded with the release, so that a run with newer disks can learn of it (see OriginReturn).
+        // The same transaction records the return to the usual origin. If newer disks of this site turn up later, they
+        // learn from that record that their unreplicated writes are at risk (see OriginReturn).
         return !mayHaveDroppedSite && OriginReturn.Of(rows, self) is { } made
             ? KnownReturns.Read(rows).With([made]).AddTo(release)
             : release;
@@ -226,8 +237,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// Whether all that a table's other sites have of it is here. A site without a link is unheard, so removing it
-    /// proves nothing. A caught-up head lists only the tables that its link follows.
+    /// Whether this site has caught up with every other site of a table. It is false while one of them has no link, so
+    /// removing a link does not end the wait. <c>CaughtUpHead</c> lists the tables whose changes have all arrived.
     /// </summary>
     private bool HasAllWritesOf(Table table, OwnSite self) =>
         table.Definition.Sites.All(site =>

@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The first chunks of a list of changes that is too long for one log entry. They wait in
-/// <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
+/// The first chunks of a list of another site's changes that is too long for one log entry, as for a huge transaction.
+/// They wait in <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
 /// </summary>
 /// <param name="Count">How many chunks are staged.</param>
 /// <param name="Weight">

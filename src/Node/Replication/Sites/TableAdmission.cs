@@ -90,7 +90,8 @@ internal sealed class TableAdmission(LocalSite local)
             return null;
         }
 
-        // Version 1 of the merge rules (null) stores no lineages, so a table would look new, and wait, for ever.
+        // A site that merges rows like the oldest release (null) stores no lineages. Its table would always look new,
+        // and so would wait for ever.
         var storesLineages = local.MergeRulesVersion is not null;
         return storesLineages ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite) : null;
     }

@@ -4,9 +4,10 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. The sender and the receiver each
-/// have an instance, which caches the last list for each site. The receiver names its cached list in each request. If
-/// the sender has the same one, the head carries only what has changed since; otherwise it carries all tables.
+/// Each response to a site that pulls changes starts with a head, which lists all shared tables. This class
+/// delta-encodes that list, so that idle tables cost no bytes. The sender and the receiver each have an instance, which
+/// caches the last list for each site. The receiver names its cached list in each request. If the sender has the same
+/// one, the head carries only what has changed since; otherwise it carries all tables.
 /// </summary>
 /// <remarks>
 /// A list has two parts: <c>Tables</c> are the tables that are shared with the receiver, and

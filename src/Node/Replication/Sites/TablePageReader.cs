@@ -6,9 +6,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Reads a page of one table at one revision, for an initial copy or a comparison. The table is read in three stages,
-/// each from another stored table. A page ends with a bookmark (<see cref="PageHead.After"/>), which the requesting
-/// site sends back for the next page: one byte for the stage, followed by the last key that was read.
+/// Reads a page (one response) of a shared table at one revision, for another site that copies the table or compares it
+/// with its own. The table is read in three stages, each from another stored table. A page ends with a bookmark
+/// (<see cref="PageHead.After"/>), which the requesting site sends back for the next page: one byte for the stage,
+/// followed by the last key that was read.
 /// </summary>
 /// <param name="revision">At most that of <paramref name="rows"/>.</param>
 /// <param name="page">Collects the records.</param>
@@ -24,7 +25,7 @@ internal sealed class TablePageReader(IRowReader rows, Table table, long revisio
         /// <summary>The deleted rows, which only have a record in <c>$versions</c>.</summary>
         Tombstones,
 
-        /// <summary>The lost versions, from <c>$conflicts</c>.</summary>
+        /// <summary>The versions that lost a conflict, from <c>$conflicts</c>.</summary>
         Lost,
     }
 
@@ -80,8 +81,8 @@ internal sealed class TablePageReader(IRowReader rows, Table table, long revisio
             Last = LinkPosition.Of(rows, revision),
         };
 
-        // Forgotten tombstones are no longer stored. The first page carries the version vector that covers them, so
-        // that the other site knows of those deletes. It is encoded as a record without a key or versions.
+        // Tombstones that all sites had were removed (forgotten). The first page carries the version vector that covers
+        // them, so that the other site knows of those deletes. It is encoded as a record without a key or versions.
         if (isFirstPage && SharedRows.Forgotten(rows, table.Name, revision) is { Origins.IsEmpty: false } forgotten)
         {
             var vectorOnly = new SharedRecord(Key: default, RowVersions.Of(forgotten, []));

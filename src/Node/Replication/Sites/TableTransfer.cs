@@ -44,8 +44,8 @@ internal sealed class TableTransfer(
     private readonly ChangeChunks _buffered = new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
 
     /// <summary>
-    /// The tables' vectors of forgotten tombstones. They are applied after all rows, because a version that such a
-    /// vector covers counts as deleted if its row is missing here.
+    /// For each table, the version vector that covers the tombstones which the other site has removed. They are applied
+    /// after all rows, because a merge takes a missing row for deleted if such a vector covers its version.
     /// </summary>
     private readonly List<SiteChange> _forgottenTombstones = [];
 
