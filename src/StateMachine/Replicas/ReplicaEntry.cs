@@ -17,7 +17,8 @@ public enum ReplicaChangeKind : byte
 }
 
 /// <summary>
-/// An entry in the log of a node's replica: changes that reach the disk together. All numbers are little-endian.
+/// An entry in the write-ahead log of a node's replica, its local store for tables without a leader. This is not the
+/// Raft log. An entry has changes that reach the disk together. All numbers are little-endian.
 /// <code>
 /// entry  = format:u8 (1), change (to the end)
 /// change = kind:u8, key length:u16, key, by kind: put (1) and note (4) = length:u32, bytes

@@ -29,7 +29,8 @@ namespace RaftCluster.StateMachine.Replicas;
 public static class ReplicaRecord
 {
     /// <summary>
-    /// The maximum length that a write may give a record. The merge of several such records still fits a frame.
+    /// The maximum length that a write may give a record. The merge of several such records still fits into one message
+    /// between replicas.
     /// </summary>
     public const int MaxBytes = 10 << 20;
 
@@ -60,6 +61,9 @@ public static class ReplicaRecord
     // The format and the kind of a record; the flags, the time and the origin of a version.
     private const int HeadLength = 1 + 1;
     private const int VersionHeadLength = 1 + 8 + 8;
+
+    // An entry of a version vector: the origin and its number.
+    private const int OriginLength = 8 + 8;
 
     /// <summary>Writes kind 1: the only version of a row.</summary>
     public static byte[] Encode(RowVersion version)
@@ -288,10 +292,13 @@ public static class ReplicaRecord
             return record.IsEmpty ? 0 : 1;
         }
 
-        // The count of versions follows the version vector, which has 16 bytes for each origin.
-        var countOffset = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
+        // The count of versions follows the version vector.
+        var originCount = BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]);
+        var countOffset = HeadLength + sizeof(ushort) + (OriginLength * originCount);
         // A truncated record counts as one version.
-        return record.Length < countOffset + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[countOffset..]);
+        return record.Length < countOffset + sizeof(ushort)
+            ? 1
+            : BinaryPrimitives.ReadUInt16LittleEndian(record[countOffset..]);
     }
 
     /// <summary>The hash by which replicas compare records; 0 for an unknown row.</summary>

@@ -47,7 +47,8 @@ public static class Tombstones
             };
 
     /// <summary>
-    /// Whether a row has no live version, and no stamp from the future, which a later write would have to exceed.
+    /// Whether a row's record may be cleaned up: all its versions are deleted or expired, and none of its writes has a
+    /// time in the future. Such a record must stay, because the row's next write needs an even later time.
     /// </summary>
     public static bool IsDead(RowVersions row, long now) =>
         Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));

@@ -3,8 +3,9 @@ using System.IO.Hashing;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Describes bytes (the target) by what they have in common with others (the source), in linear time. Each step appends
-/// its literal bytes, and then a range of the source. All numbers are little-endian.
+/// A binary diff in linear time, with which <see cref="RecordDelta"/> shortens the rows that sites send. It describes
+/// new bytes (the target) by what they have in common with old ones (the source). Each step appends its literal bytes,
+/// and then a range of the source. All numbers are little-endian.
 /// <code>
 /// steps = (literal length:u32, literal, offset:u32, length:u32) × any number
 /// </code>

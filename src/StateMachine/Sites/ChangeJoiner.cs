@@ -1,10 +1,12 @@
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Reassembles complete <see cref="SiteChange"/>s from a list that arrives in chunks which are cut at arbitrary bytes.
+/// Reassembles complete <see cref="SiteChange"/>s from a list that is cut into chunks at arbitrary bytes, as in a long
+/// response from another site, or when it spans several log entries.
 /// </summary>
 public sealed class ChangeJoiner
 {
+    /// <summary>The start of a change whose end has not arrived yet.</summary>
     private ReadOnlyMemory<byte> _partial;
 
     /// <summary>Adds the next bytes.</summary>

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Counts the conflicts in shared tables. The thread that applies entries updates it; any thread may read.
+/// Counts the conflicts (concurrent writes of one row at different sites) in shared tables, for metrics and listings.
+/// The thread that applies entries updates it; any thread may read.
 /// </summary>
 public sealed class ConflictCounts
 {

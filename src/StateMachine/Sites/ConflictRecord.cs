@@ -12,9 +12,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// {"key64":"…","state":"open"}
 /// {"key64":"…","state":"lost","noted":1700000000000001,"time":1700000000000000,"site":"0011223344556677","value":{…}}
 /// </code>
-/// <c>time</c> and <c>site</c> (an origin, despite its name) are the lost version's stamp, and <c>noted</c> is when
-/// this row was written. A delete has no value. The optional <c>to</c> lists the winners: for each origin, the time of
-/// the earliest write that the version lost to. The optional <c>from</c> is the site from whose table copy it came.
+/// <c>time</c> and <c>site</c> (an origin, the writer's id, despite its name) are the lost version's stamp, and
+/// <c>noted</c> is when this row was written. A delete has no value. The optional <c>to</c> lists the winners: for each
+/// origin, the time of the earliest write that the version lost to. The optional <c>from</c> is the site from whose
+/// table copy it came.
 /// </summary>
 public static class ConflictRecord
 {

@@ -3,12 +3,14 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Finds the origins that a shared row's version vector can do without. A site writes under another origin after a
-/// restore, and after each restart while another site is away. Without folding, a row would keep all of them.
+/// Keeps the version vectors of shared rows short. A vector has an entry for each origin (writer id) that has written
+/// the row. A site takes another origin after a restore, and after each restart while another site is away, so a row
+/// would collect ever more. This class finds the entries that a row no longer needs.
 /// </summary>
 /// <remarks>
-/// An origin has ended in a row once a later origin of the same site follows it, and none of its writes is left. When
-/// all sites have that record, the origin is folded: it moves to the table's vector of forgotten tombstones.
+/// An origin has ended in a row once another origin of the same site has written the row later, and none of its own
+/// versions is left. When all sites have that state, the entry is folded: it moves to one vector for the whole table,
+/// the one that also covers the table's removed (forgotten) tombstones. <c>Seen</c> is a row's own vector.
 /// <para>
 /// Example: a row has {A1: 3, A2: 5, B: 4}, where A1 and A2 are origins of site A. The fold leaves {A2: 5, B: 4}. If a
 /// restored site then sends the write 3 of A1, the table's vector shows that it was replaced.
@@ -33,20 +35,22 @@ public static class EndedOrigins
             return remote;
         }
 
+        // An ended origin that the local row lacks was folded here if the table's vector has it.
         var missing = In(remote, remote.Versions.Seen.With(local)).Where(write => !local.HasOrigin(write.Origin));
         if (missing.Origins.IsEmpty)
         {
             return remote;
         }
 
-        var table = forgotten();
-        return Without(remote, missing.Where(write => table.Has(write)));
+        var tableVector = forgotten();
+        return Without(remote, missing.Where(write => tableVector.Has(write)));
     }
 
     /// <summary>The origins of a vector that a later one of the same site follows.</summary>
     internal static VersionVector In(VersionVector seen)
     {
-        // A vector is sorted by origin, so the origins of one site are adjacent.
+        // A vector is sorted by origin, so the origins of one site are adjacent. "latest" is the index of the current
+        // site's latest write so far. Of that entry and the next one, the earlier has ended.
         var origins = seen.Origins;
         List<(ulong Origin, long Number)>? ended = null;
         for (int latest = 0, at = 1; at < origins.Length; at++)
@@ -62,7 +66,8 @@ public static class EndedOrigins
             latest = isLater ? at : latest;
         }
 
-        // Base origins do not grow with restarts, and folding them would rewrite every row from before the sharing.
+        // The entries for rows from before the table was shared stay. Restarts don't add any, and folding them would
+        // rewrite every such row.
         return ended is null
             ? VersionVector.Empty
             : VersionVector.Of(ended).Where(static write => !SharedRows.IsBeforeSharing(write));
@@ -91,6 +96,7 @@ public static class EndedOrigins
         return record with { Versions = RowVersions.Of(seen, record.Versions.Versions) };
     }
 
+    /// <summary>The origins that have ended in a vector, except for those that the record still needs.</summary>
     private static VersionVector In(SharedRecord record, VersionVector seen)
     {
         var followed = record.Versions.Merged is null ? In(seen) : VersionVector.Empty;
@@ -99,7 +105,8 @@ public static class EndedOrigins
             return followed;
         }
 
-        // A write that has only expired may be revived.
+        // Keep the origins of the row's versions, and of its expired writes, which a keep-alive at another site may
+        // revive.
         var needed = record
             .Versions.Versions.Select(static version => version.Stamp)
             .Concat(record.Expiries.StampsWithDeadline())

@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// Revives the writes of a shared row that expired at one site while another site kept the row alive.
 /// </summary>
 /// <remarks>
-/// A write that a record has seen is in one of four states:
+/// A row's <see cref="SharedRecord"/> identifies each write by its stamp (time and writer). A write that the record's
+/// version vector (<c>Seen</c>) covers is in one of four states:
 /// <code>
 /// live              it is in the row
 /// expired           it is not in the row, but the record still lists its stamp and deadline

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// An immutable map from the stamps of a shared row's versions to their <see cref="Expiry"/>. It is part of the row's
-/// record, and is merged between sites. The default <see cref="Expiry"/> means never. Two expiries with the same
-/// <see cref="Expiry.SharedId"/> are on the same lease.
+/// Says when each version of a shared row expires: an immutable map from the version's stamp (the time and writer of
+/// its write) to its <see cref="Expiry"/>. A row has several versions after concurrent writes at different sites. The
+/// map is part of the row's <see cref="SharedRecord"/>, and is merged between sites. The default <see cref="Expiry"/>
+/// means never. Two expiries with the same <see cref="Expiry.SharedId"/> are on the same lease.
 /// </summary>
 /// <remarks>
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays

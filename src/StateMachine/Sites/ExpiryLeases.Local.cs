@@ -2,13 +2,14 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// A shared row arrives from another site with an Expiry, but only a local lease can delete it here. This part of
-// ExpiryLeases finds, creates and renews that lease. There are two kinds:
+// A shared row arrives from another site with an Expiry, which says when it ends. But a site removes rows on time only
+// by its own leases: each is a row of $leases, and deletes the rows that are on it when it ends. This part of
+// ExpiryLeases finds, creates and renews the lease for an expiry. There are two kinds:
 // - A timed lease ends at the expiry's deadline.
 // - A proxy lease stands for a client's lease at another site (IsOnClientLease), and never ends by itself.
 // An expiry's SharedId identifies its lease at all sites. StoredExpiry, in the other part, reads the expiry back from a
-// lease. The local ids are far above those that derive from revisions, and below 2^53, so that JavaScript clients can
-// still represent them exactly.
+// lease. The local ids start at 2^52, far above those of ordinary leases, which derive from revisions. They stay below
+// 2^53, so that JavaScript clients can still represent them exactly.
 public static partial class ExpiryLeases
 {
     /// <summary>The lowest local id of a lease that enforces a replicated deadline.</summary>

@@ -88,8 +88,8 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>
-    /// The expiry of the rows on a lease that a client of this site has created. Before version 3 of the merge rules
-    /// such leases are not replicated, and this returns no expiry.
+    /// The expiry of the rows on a lease that a client of this site has created. While the site merges rows like an
+    /// older release (<c>UsesRulesV3</c> is false), such leases are not replicated, and this returns never.
     /// </summary>
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
         shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.LocalSiteName!, id, lease) : default;
@@ -148,7 +148,7 @@ public static partial class ExpiryLeases
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> WithReplicatedDeadline(IRowReader view)
     {
-        // Before version 2 of the merge rules, no deadline is replicated.
+        // A site that still merges rows like the oldest release replicates no deadlines.
         if (!SharedRows.UsesRulesV2(view))
         {
             yield break;

@@ -6,8 +6,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Validates and stamps the writes of this cluster's clients to shared tables. <c>EntryApplication</c> calls
 /// <c>Reject</c> after a transaction's operations, and <c>StampAll</c> when it commits. Each written row gets a record
-/// in <c>$versions</c> with its stamp and version vector, which is what the other sites replicate. Version 2 of the
-/// merge rules adds the row's expiry to the record, and version 3 its <see cref="ExpiredWrites"/>.
+/// in <c>$versions</c> with its stamp and version vector, which is what the other sites replicate. A stamp is a write's
+/// time and its origin (this site's writer id). The checks of <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let log entries
+/// of older releases keep their effect. Read them as true to see the newest behaviour.
 /// <para>
 /// Example: site A has a version of a row from B with the time 105, and its own clock shows 100. A write at A gets the
 /// time 106, and a version vector that covers B's write. So it replaces that version at both sites.
@@ -145,7 +146,8 @@ internal static class LocalWrites
     }
 
     // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict, and Home,
-    // under which one site writes the row. In any table, OriginLimit keeps a spare origin out of a full version vector.
+    // under which one site writes the row. In any table, OriginLimit may reject a write under a temporary (spare)
+    // origin.
     private static bool MayReject(SharedTables shared, SharedTable table) =>
         table.Rule is ConflictRule.Prompt or ConflictRule.Home || shared.UsesSpareOrigin;
 

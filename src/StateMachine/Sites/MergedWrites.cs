@@ -8,10 +8,13 @@ namespace RaftCluster.StateMachine.Sites;
 /// branch (a set of columns) for each concurrent write, and the older one a single set. The newer form is used only if
 /// all sites of the table can read it.
 /// </summary>
-/// <remarks>Each write passes an empty head, because only tables without a leader store metadata in it.</remarks>
+/// <remarks>
+/// A merged row can store metadata (a head) with each write. Only tables without a leader use that, so it is empty
+/// here.
+/// </remarks>
 internal static class MergedWrites
 {
-    /// <summary>The first page format in which a site can read rows with branches.</summary>
+    /// <summary>The first format of replication responses (pages) in which a site can read branches.</summary>
     private const int PagesWithBranches = 2;
 
     /// <summary>Returns a row's record after a local put or delete.</summary>
@@ -32,7 +35,8 @@ internal static class MergedWrites
         var needsOlderForm = !shared.UsesRulesV2 && !row.IsBranched;
         if (needsOlderForm)
         {
-            // Log entries under version 1 of the merge rules must keep their exact effect, which MergedRow.Write has.
+            // The site still merges like release 0.2.0 (version 1 of the merge rules). Such log entries must keep their
+            // exact effect, which MergedRow.Write has.
             return RowVersions.Of(row.Write(stamp, value, head: default, table.Columns));
         }
 

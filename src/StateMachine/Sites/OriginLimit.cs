@@ -4,19 +4,20 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>Limits how many origins (writer ids) the version vector of a shared row can collect.</summary>
 /// <remarks>
-/// After each restart of its whole cluster, a site writes under a new spare origin until it has caught up with the
-/// other sites. Its <see cref="EndedOrigins"/> leave a row only after the sites have met. So a row whose vector is full
-/// takes no further spare origin, and can be written again once the site has returned to its usual one.
+/// After each restart of its whole cluster, a site writes under a new, temporary origin (a spare one) until it has
+/// caught up with the other sites. Old origins are removed from a row only once all sites have confirmed that
+/// (<see cref="EndedOrigins"/>). So a site that keeps restarting while another is away adds one origin each time. Once
+/// a row's vector is full, writes under a further spare origin are rejected, until the site has caught up.
 /// </remarks>
 internal static class OriginLimit
 {
     /// <summary>
-    /// The number of origins from which a vector is full. A record counts the parts of a sum in 16 bits, and must hold
-    /// two for each origin when eight sites merge their full rows.
+    /// The number of origins from which a vector is full. A sum column stores up to two amounts for each origin, and
+    /// their count has 16 bits. Eight sites with full rows merge to 8 × 4,000 × 2 = 64,000, which still fits.
     /// </summary>
     public const int MaxOrigins = 4000;
 
-    /// <summary>The limit before version 4 of the merge rules, whose log entries must keep their effect.</summary>
+    /// <summary>The limit of older releases. Log entries from then must keep their effect when replayed.</summary>
     public const int MaxOriginsWithoutFolds = 400;
 
     /// <summary>Why this site may not write a row under its present origin; null if it may.</summary>

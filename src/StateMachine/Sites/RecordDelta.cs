@@ -5,8 +5,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// The <see cref="SharedRecord"/> of a large merged row, as its difference from a base: one branch of the row's
-/// previous record. The receiver rebuilds the record byte for byte, so a delta can't change what a merge does.
+/// Saves bandwidth between sites for a large row that is merged by columns. Such a row has a branch (a complete set of
+/// columns) for each concurrent write. A delta encodes the row's new <see cref="SharedRecord"/> as its difference from
+/// a base: one branch of the previous record. The receiver rebuilds the record byte for byte, so a delta can't change
+/// what a merge does.
 /// <code>
 /// delta = key length:u16, key, base hash:u64, record hash:u64, record length:u32, steps (see <see cref="ByteDelta"/>)
 /// </code>

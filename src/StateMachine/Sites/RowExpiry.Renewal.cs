@@ -10,6 +10,9 @@ namespace RaftCluster.StateMachine.Sites;
 // A merge that brings a later deadline from another site adds to RenewedLeases too, and so needs only step 2.
 // For example, a row with a TTL of five minutes is kept alive at 10:04. Step 1 moves its lease's end to 10:09. Step 2
 // writes 10:09 into the record's Expiries, which map the stamp of each version to its deadline and lease.
+//
+// A put with a TTL creates an Implicit lease. UsesRulesV3 is false only for log entries of older releases, which must
+// keep their effect.
 internal static partial class RowExpiry
 {
     /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
@@ -24,7 +27,7 @@ internal static partial class RowExpiry
         var expiry = ExpiryLeases.StoredExpiry(id, lease);
         if (expiry.IsOnClientLease)
         {
-            // A proxy lease is implicit too, but only the site of the client's lease tracks its time.
+            // This lease only stands in for a client's lease at another site, and only that site tracks its time.
             return true;
         }
 
@@ -78,17 +81,17 @@ internal static partial class RowExpiry
     private static long NextDeadline(Overlay rows, SharedTables shared, Expiry current)
     {
         // The other sites notice a keep-alive only by a later deadline, but the log's time stands still while it is
-        // ahead of the clock. So from version 3 of the merge rules on, the deadline moves by at least a microsecond.
+        // ahead of the clock. So the deadline moves by at least a microsecond.
         var earliest = shared.UsesRulesV3 ? current.Deadline + 1 : current.Deadline;
         var fullTtlFromNow = rows.Time + (Expiry.MicrosPerMs * current.TtlMs);
         return Math.Min(Math.Max(earliest, fullTtlFromNow), Expiry.MaxDeadline);
     }
 
     /// <summary>
-    /// Writes a row of a table that merges by columns again, with the same value. There, a later deadline alone is not
-    /// enough, because neither older merge rules nor a row without branches can revive a write. For example, site B
-    /// expires the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is a delete, which removes all
-    /// writes that B has seen. A's new write is not among them, so the row survives.
+    /// Keeps a row that is merged by columns alive by writing it again with the same value. For example, site B expires
+    /// the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is a delete, which removes all writes
+    /// that B has seen. A's new write is not among them, so the row survives. A later deadline alone would not save a
+    /// row that is stored in the form of an older release, or merged by one.
     /// </summary>
     private static void RewriteMergedRow(
         Overlay rows,
@@ -110,8 +113,7 @@ internal static partial class RowExpiry
         // The new write is the row's only live one, so only its stamp needs a deadline.
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
-        // From version 3 of the merge rules on, the record also keeps listing its expired writes, so that they can be
-        // revived.
+        // The record keeps listing the row's expired writes, because another site may have kept one of them alive.
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
     }
@@ -175,8 +177,8 @@ internal static partial class RowExpiry
         Expiry expiry
     )
     {
-        // From version 3 of the merge rules on, the record also lists writes that have expired here. They keep their
-        // old deadline, because another site's keep-alive revives them only if its deadline is later than that.
+        // The record also lists writes that have expired here. They keep their old deadline, because another site's
+        // keep-alive revives them only if its deadline is later than that.
         var record = SharedRecord.Read(stored.Value);
         var expiredWrites = shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null;
         var renewed = current.RenewedTo(expiry, except: expiredWrites);

@@ -19,7 +19,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// </para>
 /// <para>
 /// A row's record in <c>$versions</c> has its <c>Versions</c>, newest first, with their version vector <c>Seen</c>, and
-/// its <c>Expiries</c>, which say when each version ends.
+/// its <c>Expiries</c>, which say when each version ends. A version is identified by its stamp: the time and the origin
+/// (writer id) of its write. <c>UsesRulesV3</c> is false only for log entries of older releases, which must keep their
+/// effect.
 /// </para>
 /// </remarks>
 internal static partial class RowExpiry
@@ -50,7 +52,7 @@ internal static partial class RowExpiry
         var recordKey = SharedRows.RecordKeyOf(table.Name, row.Id.Key);
         var stored = rows.Find(SystemTables.Versions, recordKey);
 
-        // A row from before the table was shared has no record. It counts as one write of the base origin.
+        // A row from before the table was shared has no record. It counts as one write, by the table's BaseOrigin.
         var before = stored is null
             ? SharedRows.Of(key, record: null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
@@ -74,16 +76,17 @@ internal static partial class RowExpiry
     }
 
     /// <summary>
-    /// A tombstone without an expiry would look like a client's delete. So a stamp without a deadline gets
-    /// <see cref="Expiry.Final"/>, which no keep-alive can undo. A row that is merged by columns counts as one version,
-    /// and its delete has a new stamp. So that delete always gets Final, but its writes may still be revived.
+    /// Makes sure that an expired row's tombstone has an expiry, because it would otherwise look like a client's
+    /// delete. If its stamp has no deadline, it gets <see cref="Expiry.Final"/>, which no keep-alive can undo. That is
+    /// always so for a row that is merged by columns, whose delete has a new stamp. The writes in such a row keep their
+    /// own deadlines, and may still be revived.
     /// </summary>
     private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone) =>
         expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, Expiry.Final);
 
     /// <summary>
-    /// The expiries of the remaining versions. From version 3 of the merge rules on, they also include the deadlines of
-    /// the writes that have expired, so that such a write can return if another site has kept it alive.
+    /// The expiries of the remaining versions. They also include the deadlines of the writes that have expired, so that
+    /// such a write can return if another site has kept it alive.
     /// </summary>
     private static Expiries ExpiriesToStore(
         SharedTables shared,

@@ -10,12 +10,13 @@ namespace RaftCluster.StateMachine.Sites;
 /// Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A later writes a1. At A, b1 arrives
 /// and loses to a1, and is stored as lost. Then b2 arrives and loses too. But B had itself replaced b1 by b2, so only
 /// b2 is a real loss. To tell that, a lost version records its winners: the writes that it lost to, here a1. It is
-/// dropped when a write replaces it that had seen none of them. Winners are recorded from version 2 of the merge rules
-/// on.
+/// dropped when a write replaces it that had seen none of them. The checks of <c>UsesRulesV2</c> to <c>UsesRulesV4</c>
+/// (versions of the merge rules) let log entries of older releases keep their effect. Read them as true to see the
+/// newest behaviour.
 /// <para>
 /// <c>Seen</c> is a row's version vector. A vector <c>Has</c> a write that it has seen, and <c>Covers</c> another
-/// vector if it has all of its writes. Each of its entries is an origin with the time (<c>Number</c>) of that origin's
-/// last write. A lost version is stored as a record with only that version, its <c>Newest</c>.
+/// vector if it has all of its writes. Each of its entries is an origin (a writer id) with the time (<c>Number</c>) of
+/// that origin's last write. A lost version is stored as a record with only that version, its <c>Newest</c>.
 /// </para>
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
@@ -90,9 +91,10 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             return HasReplaced(local, write);
         }
 
-        // The row has no record here, so ask the version vector of the table's forgotten tombstones. It must cover the
-        // winners too. For example, the delete a2 is forgotten here. Then a restored site writes b1, to which a2 loses
-        // there. The vector has a2 but not b1, so this is a new loss, and is stored.
+        // The row has no record here, but its tombstone may have been removed (forgotten). One version vector for the
+        // whole table covers all such tombstones. It must cover the winners too. For example, the delete a2 is
+        // forgotten here. Then a restored site writes b1, to which a2 loses there. The vector has a2 but not b1, so
+        // this is a new loss, and is stored.
         return forgotten.Has(write) && forgotten.Covers(winners);
     }
 
@@ -138,8 +140,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
     {
         var winners = ConflictRecord.WinnersOf(lost).Origins;
-        // A fold may have removed a winner's origin from the writer's vector, so any later write of that site counts as
-        // having seen the winner. Rows that are merged by columns are never folded.
+        // The writer's vector may have dropped (folded) a winner's origin, once that site had moved on to another. So
+        // any later write of that site counts as having seen the winner. Rows that are merged by columns drop none.
         var mayBeFolded = shared.UsesRulesV4 && !table.MergesByColumns;
         return !winners.IsEmpty
             && !winners

@@ -2,11 +2,17 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// RowMerge merges another site's record of one row into the local record. This part folds a row's EndedOrigins into the
-// table's vector (table.Forgotten), and makes up for them in later merges. It applies from version 4 of the merge
-// rules on. Seen is a row's own version vector, and Losses stores its lost versions in $conflicts.
+// RowMerge merges another site's record of one row into the local record. This part keeps the row's version vector
+// (Seen) short. A site changes its origin (writer id) now and then. Once an old origin has no version left in the row
+// at any site, it is folded: its entry moves to one vector for the whole table (table.Forgotten).
 //
-// Neither way of making up discards a value: one turns an open version into a lost one, and the other drops a delete.
+// A vector without that entry no longer shows that it has replaced the origin's writes. If such a write arrives again,
+// it would look concurrent. So the two Cover methods put the entry back before a merge.
+//
+// Example: site A writes a row under the origin A1, and replaces that write under A2. A1 is folded. Then a restored
+// site sends the write of A1. The table's vector has it, so it is stored as lost (Losses), and causes no conflict.
+//
+// All this applies from version 4 of the merge rules on (UsesRulesV4).
 internal readonly partial struct RowMerge
 {
     /// <summary>Moves origins that have ended at all sites from the row's vector to the table's.</summary>
@@ -41,13 +47,14 @@ internal readonly partial struct RowMerge
 
     private SharedRecord WithoutFoldedOrigins(SharedRecord remote, SharedRecord stored)
     {
+        // A lambda in a struct can't capture the struct's members, so they are copied.
         var (sharedTable, overlay) = (table, rows);
         return EndedOrigins.WithoutFolded(remote, stored.Versions.Seen, () => sharedTable.Forgotten(overlay));
     }
 
     /// <summary>
-    /// Lets the local record cover the received versions that it had replaced before a fold. Only a site that went back
-    /// in time sends one. It stays readable as a lost version, like one that a forgotten tombstone has deleted.
+    /// Adds to the local vector the received versions that the row had replaced before a fold. Only a site that was
+    /// restored or rolled back sends one. Its value is stored as a lost version, so that it stays readable.
     /// </summary>
     private SharedRecord CoverFoldedVersions(SharedRecord stored, SharedRecord remote)
     {
@@ -56,7 +63,8 @@ internal readonly partial struct RowMerge
         var covering = stored;
         foreach (var version in remote.Versions.Versions)
         {
-            // A write is later than all that it replaces.
+            // The row has replaced the version if only the table's vector has it, and the row has a later write. The
+            // table's vector alone proves nothing, because it has the entries of all rows.
             if (!stored.Versions.Seen.Has(version.Stamp) && forgotten.Has(version.Stamp) && version.Stamp.Time < latest)
             {
                 covering = Covering(covering, version.Stamp);
@@ -70,7 +78,10 @@ internal readonly partial struct RowMerge
         return covering;
     }
 
-    /// <summary>Lets a row that was created again cover the tombstone that another site still has.</summary>
+    /// <summary>
+    /// If one record is a tombstone, and the row was created again after that delete, adds the delete to the new row's
+    /// vector.
+    /// </summary>
     /// <remarks>
     /// Example: site A has forgotten a delete by its origin A1, and creates the row under A2. The new row inherits no
     /// ended origin, so at B it would conflict with that delete. An expired version is left alone, because it causes no
@@ -91,6 +102,7 @@ internal readonly partial struct RowMerge
             : row;
     }
 
+    /// <summary>Returns a copy whose version vector also has a write.</summary>
     private static SharedRecord Covering(SharedRecord record, Stamp write) =>
         record with
         {

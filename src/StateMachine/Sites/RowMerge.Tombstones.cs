@@ -49,8 +49,8 @@ internal readonly partial struct RowMerge
     /// The row gets a record, and later merges check only that record's vector, no longer the table's. That is a risk
     /// if the writer did not know of a forgotten delete. Example: the restored site B, which still has the deleted a1,
     /// writes b1 under its new origin. Later it passes on a1 too. Unless the record of b1 includes the table's vector,
-    /// a1 then looks like a new concurrent version, and returns. From version 4 of the merge rules on, every merge
-    /// checks the table's vector.
+    /// a1 then looks like a new concurrent version, and returns. This matters only under version 3 of the merge rules:
+    /// from version 4 on, every merge checks the table's vector.
     /// </remarks>
     private RowVersions AcceptUndeletedRow(RowVersions remote, VersionVector forgotten)
     {

@@ -166,8 +166,9 @@ internal readonly partial struct RowMerge
 
     /// <summary>Applies the table's rule to concurrent versions, and drops those that lose.</summary>
     /// <returns>
-    /// The row, and its agreed versions, which other sites may have stored as lost and must drop. Only <c>newest</c>
-    /// stores losers here, so the other rules report none. Version 1 of the merge rules reports none either.
+    /// The row, and the versions that were dropped as duplicates of a later one. Other sites may have stored those as
+    /// lost, and must drop them too. Only <c>newest</c> stores losers here, so the other rules report none. Version 1
+    /// of the merge rules reports none either.
     /// </returns>
     private (RowVersions Row, ImmutableArray<Stamp> Duplicates) ApplyConflictRule(
         RowVersions before,

@@ -64,8 +64,8 @@ internal readonly partial struct RowMerge(
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var stored = ReadStoredRecord(recordKey, row);
-        // Each site folds ended origins on its own schedule, so one vector may lack origins that the other still has.
-        // The merge does not take back the origins that this site has folded.
+        // Each site removes (folds) unused writer ids from version vectors on its own schedule. So either vector may
+        // lack some that the other still has. The merge must not bring back those that this site has removed.
         var mayLackOrigins = MayLackOrigins(stored, received);
         var remote = mayLackOrigins ? WithoutFoldedOrigins(received, stored) : received;
         if (MustSkipForNow(stored, remote))
@@ -76,7 +76,7 @@ internal readonly partial struct RowMerge(
         var local = stored.Versions;
         if (mayLackOrigins)
         {
-            // A vector gets back the writes that its row has replaced but no longer lists, or those would look
+            // Each vector gets back the writes that its row has replaced but no longer lists, or those would look
             // concurrent. "local" keeps the vector as stored, so that step 4 notices the difference.
             stored = CoverTombstone(CoverFoldedVersions(stored, remote), remote);
             remote = CoverTombstone(remote, stored);

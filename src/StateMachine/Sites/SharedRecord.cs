@@ -14,8 +14,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
-/// "Agreed" versions are concurrent ones that had the same value: see <see cref="Agreed"/>.
-/// In the stored form, the newest version has no content, because the row itself holds it.
+/// A version is the value or the delete that one write left. The write's time and origin (writer id) are its stamp.
+/// "Agreed" versions are concurrent ones that had the same value: see <see cref="Agreed"/>. In the stored form, the
+/// newest version has no content, because the row itself holds it.
 /// </summary>
 /// <param name="Versions">
 /// The concurrent versions, newest first, and their version vector <c>Seen</c>. <c>Merged</c> has the columns of a row

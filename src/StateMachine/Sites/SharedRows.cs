@@ -8,9 +8,10 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Reads and writes the metadata of shared rows. Each row has a <see cref="SharedRecord"/> in <c>$versions</c>, and its
-/// lost versions are in <c>$conflicts</c>. A row with several versions also has an entry there: its open conflict. All
-/// keys begin with the table's name and the row's key. A row without a record is from before the table was shared.
+/// Reads and writes the metadata of shared rows. Each row has a <see cref="SharedRecord"/> with its versions in
+/// <c>$versions</c>. The versions that have lost a conflict are in <c>$conflicts</c>. A row that still has several
+/// concurrent versions also has an entry there: its open conflict. All keys begin with the table's name and the row's
+/// key. A row without a record is from before the table was shared.
 /// </summary>
 public static class SharedRows
 {
@@ -50,7 +51,7 @@ public static class SharedRows
         };
 
     /// <summary>All versions of a row in a read view.</summary>
-    /// <param name="baseOrigin">The origin of the table's rows from before the sharing.</param>
+    /// <param name="baseOrigin">The writer id that the rows from before the table was shared count as having.</param>
     public static SharedRecord Read(
         IRowReader rows,
         string table,
@@ -66,8 +67,7 @@ public static class SharedRows
         );
 
     /// <summary>
-    /// Whether this site applies at least version 2 of the merge rules, which replicates deadlines, according to a read
-    /// view.
+    /// Whether this site replicates the deadlines of rows. That came with version 2 of the logic that merges rows.
     /// </summary>
     public static bool UsesRulesV2(IRowReader rows)
     {
@@ -80,7 +80,9 @@ public static class SharedRows
         return shared.UsesRulesV2;
     }
 
-    /// <summary>The version vector that replaces all tombstones which a table has forgotten, in a read view.</summary>
+    /// <summary>
+    /// The version vector that covers a table's forgotten tombstones: those that were removed once all sites had them.
+    /// </summary>
     public static VersionVector Forgotten(IRowReader rows, string table, long revision) =>
         ReplicaRecord.Read(rows.Get(SystemTables.Versions, RecordKeyOf(table, []), revision)?.Value ?? default).Seen;
 

@@ -8,8 +8,10 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// The part of a shared table's definition that the state machine needs to apply entries. It also caches the version
-/// vector of the table's forgotten tombstones.
+/// The part of a shared table's definition that the state machine needs to apply entries. It also keeps
+/// <see cref="Forgotten"/>: one version vector for the whole table, which stands in for two things that were removed to
+/// save space. Those are tombstones that all sites have, and the entries of ended origins in rows' vectors. An origin
+/// is a writer id, and has ended once its site has written under a later one.
 /// </summary>
 internal sealed class SharedTable(string name)
 {
@@ -51,14 +53,15 @@ internal sealed class SharedTable(string name)
     /// <summary>The names of the sites that share it.</summary>
     public ImmutableArray<string> Sites { get; private init; } = [];
 
-    /// <summary>The homes of its rows; null if all sites may write.</summary>
+    /// <summary>Which one site (the home) may write each row; null if all sites may write.</summary>
     public RowHomes? Homes { get; private init; }
 
-    /// <summary>Whether this site is a blocked home: it must catch up before it writes the rows of that home.</summary>
+    /// <summary>Whether this site must catch up with the others before it writes the rows whose home it is.</summary>
     public bool IsCatchingUp { get; private init; }
 
     /// <summary>
-    /// The id of the sharing, which is the origin of the rows from before it; 0 if the definition has none.
+    /// The id that this site drew when it started to share the table; 0 if the definition has none. It counts as the
+    /// writer of the rows that the table had then.
     /// </summary>
     public ulong BaseOrigin { get; private init; }
 
@@ -120,8 +123,9 @@ internal sealed class SharedTable(string name)
             return forgotten;
         }
 
-        // The write itself ends the origin that this site has used before. So add it to the vector, see which origins
-        // have then ended, and leave those out. Its time is at least 1, because a vector reads 0 as no write.
+        // Leave out the origins that have ended in the table's vector. The new write may end one more: the origin that
+        // this site has used before. To find that, add the write to the vector, with a time of at least 1, because a
+        // vector reads 0 as no write.
         _forgottenNotEnded ??= WithoutEnded(forgotten, EndedOrigins.In(forgotten));
         var written = _forgottenNotEnded.With(Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
         var seen = WithoutEnded(_forgottenNotEnded, EndedOrigins.In(written));
@@ -132,7 +136,10 @@ internal sealed class SharedTable(string name)
             ended.Origins.IsEmpty ? all : all.Where(write => !ended.Has(write));
     }
 
-    /// <summary>Whether all other sites of the table have reported that they accept a page format.</summary>
+    /// <summary>
+    /// Whether all other sites of the table have reported that they accept a format of replication responses (pages),
+    /// which tells what their release can read.
+    /// </summary>
     public bool DoOthersAccept(Overlay rows, SharedTables shared, int pageFormat) =>
         Sites.All(site => site == shared.LocalSiteName || PageFormatOf(rows, site) >= pageFormat);
 

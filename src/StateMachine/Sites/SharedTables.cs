@@ -7,6 +7,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// The state machine's cache of which tables are shared with other sites, and of this site's name and origin (its id in
 /// stamps). <c>EntryApplication</c> fills it from the system tables, and reports each later change of their rows.
 /// </summary>
+/// <remarks>
+/// It also has the version of the merge rules: the logic by which writes of shared rows are applied. A site switches to
+/// a later version by a log entry, so replaying older entries gives the same rows as before.
+/// </remarks>
 internal sealed class SharedTables
 {
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
@@ -20,7 +24,10 @@ internal sealed class SharedTables
     /// <summary>The name of this cluster's site; null before it has one.</summary>
     public string? LocalSiteName => _name;
 
-    /// <summary>The id of this site, or the spare origin that temporarily replaces it; 0 before it has one.</summary>
+    /// <summary>
+    /// The writer id of this site's writes; 0 before it has one. It is usually the site's id. After a restart of all
+    /// nodes, a spare origin replaces that until the site has caught up with the others.
+    /// </summary>
     public ulong Origin { get; private set; }
 
     /// <summary>
@@ -136,8 +143,9 @@ internal sealed class SharedTables
             var origin = UsesSpareOrigin ? spare : json.RootElement.GetProperty("id");
             Origin = SiteNames.ParseOrigin(origin.GetString()!);
 
-            // If a return is unsafe, the site makes its spare origin the usual one. No return follows, so OriginLimit
-            // would reject writes forever. Entries under older merge rules keep that effect.
+            // If the site can't safely go back to its former origin, it makes the spare one its usual origin for good.
+            // That must not count as spare, or OriginLimit would reject writes forever. Before version 4 of the merge
+            // rules it did count, and those entries must keep their effect.
             var isUsual =
                 json.RootElement.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin.GetString());
             UsesSpareOrigin &= !(UsesRulesV4 && isUsual);

@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>The kinds of <see cref="SiteChange"/>, as they are numbered between sites and in entries.</summary>
 /// <remarks>
 /// The numbers are stored in logs and sent in pages, so they must not change. A "record" below is the change's payload,
-/// <see cref="SiteChange.Record"/>. Kinds 75 to 78 need version 2 of the merge rules.
+/// <see cref="SiteChange.Record"/>. A page is a response in which a site sends changes, and a link is the task that
+/// requests pages and proposes their changes to the local log. Release 0.2.0 does not know the kinds from 75 on.
 /// </remarks>
 public enum SiteChangeKind : byte
 {
@@ -24,8 +25,8 @@ public enum SiteChangeKind : byte
     Lost = 2,
 
     /// <summary>
-    /// The record is a tombstone that all sites have, and is forgotten. Only a cluster's own leader issues this, never
-    /// another site.
+    /// The record is a tombstone that all sites have, and is removed (forgotten). Only a cluster's own leader issues
+    /// this, never another site.
     /// </summary>
     Forget = 3,
 
@@ -62,8 +63,8 @@ public enum SiteChangeKind : byte
     Delta = 79,
 
     /// <summary>
-    /// The record has no version. Its vector has the <see cref="EndedOrigins"/> of a row that all sites have confirmed.
-    /// Only a cluster's own leader issues this, under version 4 of the merge rules.
+    /// Shortens a row's version vector. The record has no version, and its vector has the <see cref="EndedOrigins"/> to
+    /// remove. Only a cluster's own leader issues this.
     /// </summary>
     Fold = 80,
 }

@@ -22,7 +22,10 @@ public sealed class SiteNames
     /// <summary>Whether two origins are of sites with the same name.</summary>
     public static bool AreOfOneSite(ulong one, ulong other) => NameHashIn(one) == NameHashIn(other);
 
-    /// <summary>The form that a site's origin has in the stamps of one sharing of a table.</summary>
+    /// <summary>
+    /// The origin with which a site writes one table. Mixing in the random id that it drew when it started to share the
+    /// table (<paramref name="baseOrigin"/>) gives it a new one each time. The upper half stays.
+    /// </summary>
     public static ulong OriginInSharing(ulong origin, ulong baseOrigin) => origin ^ (uint)baseOrigin;
 
     /// <summary>Reads the sites that may have written a table.</summary>

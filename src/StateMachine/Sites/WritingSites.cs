@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Tells readers of the change log which site caused each change of a shared row. The log does not store that. So this
 /// compares the row's record (its versions and its version vector, <c>Seen</c>) before and after the change, and finds
-/// the write that makes the difference. That write's origin identifies its site.
+/// the write that makes the difference. That write's origin (writer id) identifies its site.
 /// </summary>
 /// <remarks>
 /// Example: a concurrent version from site B arrives at A, and is older than the one that A has. The row's newest

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// Merges sets of dots, as in an observed-remove set. A dot is the stamp of a write that added something and was not
-/// undone. The thing exists as long as one dot is left.
+/// Merges sets of dots, as in an observed-remove set. A dot is the stamp (time and writer) of a write that added
+/// something, such as a set's element or a whole row, and was not undone. The thing exists as long as one dot is left.
 /// </summary>
 /// <remarks>
 /// For example, one replica has the dot A1 for an element, and the other has no dot for it. If the other's version

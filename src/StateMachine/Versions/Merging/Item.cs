@@ -5,8 +5,9 @@ using System.Text;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// An element of a set, or a member of a map, with the concurrent writes that added it. It stays in the form in which
-/// it is stored, because a write or a merge passes most items of a large row on unchanged.
+/// One element of a set column, or one member of a map column, in a row that is merged column by column. It has the
+/// stamps (time and writer) of the concurrent writes that added it, and exists while one of them is left. It stays in
+/// the form in which it is stored, because a write or a merge passes most items of a large row on unchanged.
 /// <code>
 /// item = length:u32, text, count:u16, (time:i64, origin:u64, length:u32, JSON) × count
 /// </code>

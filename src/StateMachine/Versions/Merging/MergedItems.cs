@@ -3,7 +3,8 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// Counts the items of a merged row, each of which needs memory during a merge, so that writes can be limited.
+/// Counts the items of a row that is merged column by column. Each needs memory during a merge, so a write that would
+/// give a row too many is rejected.
 /// </summary>
 public static class MergedItems
 {

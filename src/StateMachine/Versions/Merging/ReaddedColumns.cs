@@ -1,9 +1,9 @@
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// Converts the stored state of a column that was dropped and re-added with another merge rule. Old rows show their
-/// value in it if the type fits, so a write first converts that value to the form of the new rule. All writers produce
-/// the same form, so it counts once.
+/// Converts the stored state of a column that was dropped and re-added with another merge rule. Each rule has its own
+/// form of state: a plain value, a sum, a set or a map. Old rows show their value in it if the type fits, so a write
+/// first converts that value to the form of the new rule. All writers produce the same form, so it counts once.
 /// </summary>
 /// <remarks>
 /// For example, a column with the rule <c>newest</c> holds 5, and is re-added as a <c>sum</c>. A sum is a starting

@@ -2,7 +2,9 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>The part of a column's definition that a three-way merge needs.</summary>
+/// <summary>
+/// The part of a column's definition that <see cref="ThreeWayMerge"/> needs to apply a device's offline write to a row.
+/// </summary>
 /// <param name="Rule">How it is merged.</param>
 /// <param name="Kinds">The types that it allows: a bit for each <see cref="JsonValueKind"/>.</param>
 /// <param name="Earlier">The JSON value that rows from before the column was added show in it; empty for null.</param>
