@@ -317,8 +317,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         var mayEndAfterTarget = !reader.Header.IsSegment && (target.Time is not null || target.Excludes(reader.Header));
         if (mayEndAfterTarget && File.Exists(leaderlessRows))
         {
-            // If the restore stops inside this increment, that lacks the tables without a leader that were dropped
-            // after that point. So keep the rows from the backup before it too.
+            // Keep the rows from the previous backup too. Say the restore stops at revision 120, and a table without a
+            // leader was dropped at 130. This increment, which ends at 150, then no longer has that table's rows.
             File.Move(leaderlessRows, earlierRows, overwrite: true);
         }
 
@@ -339,6 +339,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
         }
 
+        // Now decide which of the two files of rows to keep: only the earlier one if the new rows were read after the
+        // target's time, and only the new one if the restore includes the whole increment. Otherwise both stay.
         if (!reader.Header.IsSegment && (reader.LeaderlessReadAt ?? reader.Header.CreatedAt) > target.Time)
         {
             reader.Dispose();

@@ -22,7 +22,7 @@ internal static class BackupFormat
     /// </summary>
     public const int OfSegments = 4;
 
-    /// <summary>The format that has the rows of tables without a leader in pieces.</summary>
+    /// <summary>The format that streams the rows of tables without a leader in pieces (parts of kind 3).</summary>
     public const int WithLeaderlessPieces = 3;
 
     /// <summary>The format that has those rows as a file.</summary>

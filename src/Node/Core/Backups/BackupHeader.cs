@@ -36,7 +36,7 @@ internal sealed record BackupHeader
     /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The history's epoch.</summary>
+    /// <summary>The cluster's epoch: 1 at first, and one more after each restore or recovery.</summary>
     public required int Epoch { get; init; }
 
     /// <summary>
@@ -127,8 +127,9 @@ internal sealed record BackupHeader
     public bool HasLeaderlessRows => Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces;
 
     /// <summary>
-    /// Whether it may have the parts 4 and 5. They need no new format, because an older node rejects the state version,
-    /// and clients read only the header.
+    /// Whether the file may have parts of the kinds <see cref="BackupFormat.CompressedPiece"/> and
+    /// <see cref="BackupFormat.LeaderlessTime"/>. They depend on the state version, and need no format of their own: an
+    /// older node rejects that state version anyway, and clients read only the header.
     /// </summary>
     [JsonIgnore]
     public bool AllowsNewParts => Writable.At(StateVersion).NewBackupParts;

@@ -126,7 +126,7 @@ public sealed class BackupSource(
     /// <param name="caughtUpAt">When the caller asked for the read index.</param>
     /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
     internal PreparedBackup PrepareSegment(long since, DateTimeOffset caughtUpAt) =>
-        PrepareChanges(since, BackupHeader.Segment, at => TimeOf(at, caughtUpAt), null, out _)
+        PrepareChanges(since, BackupHeader.Segment, at => TimeOf(at, caughtUpAt), leaderlessRows: null, out _)
         ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
@@ -199,7 +199,7 @@ public sealed class BackupSource(
     {
         if (since > view.Position.Revision)
         {
-            return new IncrementRejection(view.Position.Revision, null);
+            return new IncrementRejection(view.Position.Revision, Oldest: null);
         }
 
         // An increment has consecutive revisions, so it can't cross those that a restore has skipped.

@@ -50,7 +50,8 @@ internal sealed class ChangeCursor : IDisposable
     // Whether it is subscribed to the hub. It becomes live only when it has scanned up to the hub's first revision.
     private bool _hasJoined;
 
-    // Whether it has ever joined the hub, and so may read history that was compacted a moment ago.
+    // Whether it has ever joined the hub. Only such a reader may use the views that the hub's Dropped retains for a few
+    // seconds after a compaction.
     private bool _hasBeenLive;
 
     // Whether the last slice took marks from the hub, and ended before it had yielded all of them.

@@ -22,7 +22,9 @@ internal sealed class ChangeFilter
         SystemTables.Staged
     );
 
-    /// <summary>The system tables that only administrators may follow, by their names.</summary>
+    /// <summary>
+    /// The system tables that only administrators may follow. A reader gets them only by naming them.
+    /// </summary>
     private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers);
 
     /// <summary>One bit for each kind of change that is wanted.</summary>

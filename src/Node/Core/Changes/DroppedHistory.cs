@@ -7,6 +7,11 @@ namespace RaftCluster.Node.Core.Changes;
 /// Retains the view from before a compaction until the readers that kept up have passed it. Otherwise a node that
 /// applies many entries at once would drop changes before they could be sent. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, a reader of the change feed is at revision 90. The node applies 91 to 100, and then a compaction up to
+/// 100, before the reader has run. The store hands this class a view from just before the compaction, and the reader
+/// gets 91 to 100 from that. A timer releases the view afterwards.
+/// </remarks>
 internal sealed class DroppedHistory : IDisposable
 {
     private const int MaxViews = 16;

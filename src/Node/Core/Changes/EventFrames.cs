@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>The frame of a Server-Sent Event that carries a transaction.</summary>
+/// <summary>Writes the lines of a Server-Sent Event that precede its data, for an event of the change feed.</summary>
 internal static class EventFrames
 {
     /// <summary>The buffer size in bytes, which is enough for the id line, the event line and "data: ".</summary>
@@ -13,11 +13,11 @@ internal static class EventFrames
 
     /// <summary>Writes what comes before the data.</summary>
     /// <param name="revision">The event's id; 0 for an event from which a reader can't resume.</param>
-    /// <param name="mark">
+    /// <param name="cursorSuffix">
     /// Follows the revision in the id, and identifies the cluster's history. A restore starts a new history that reuses
     /// revisions, and a reader must not resume there with an old id.
     /// </param>
-    public static void WriteBegin(IBufferWriter<byte> output, long revision, string mark)
+    public static void WriteBegin(IBufferWriter<byte> output, long revision, string cursorSuffix)
     {
         var buffer = output.GetSpan(MaxLength);
         var written = 0;
@@ -27,7 +27,7 @@ internal static class EventFrames
                 : Utf8.TryWrite(
                     buffer,
                     CultureInfo.InvariantCulture,
-                    $"id: {revision}{mark}\nevent: change\ndata: ",
+                    $"id: {revision}{cursorSuffix}\nevent: change\ndata: ",
                     out written
                 );
         Invariant.Holds(fits, "a number fits into its buffer");

@@ -15,7 +15,9 @@ internal enum FeedPhase
 
 /// <summary>
 /// One client's change feed: first all rows if it wants them, then the changes as events. It connects a
-/// <see cref="ChangeCursor"/> to an event writer. Not thread-safe.
+/// <see cref="ChangeCursor"/> to an event writer. Not thread-safe. The caller alternates between
+/// <see cref="ReadAsync"/>, which writes a slice (a bounded batch of events), and sending that. The hub is the node's
+/// one reader of new changes, which wakes the feeds that they concern.
 /// </summary>
 internal sealed class Feed : IDisposable
 {
@@ -25,6 +27,8 @@ internal sealed class Feed : IDisposable
 
     // The initial rows; null if none were requested, or once all are sent.
     private SnapshotRows? _rows;
+
+    // The oldest retained revision, once the revision of the initial rows turns out to be compacted.
     private long _oldestOfRows;
 
     private Feed(

@@ -6,6 +6,6 @@ internal interface IFeedEvents : IChangeReceiver, IDisposable
     /// <summary>Whether a transaction is partly written.</summary>
     bool IsInsideTransaction { get; }
 
-    /// <summary>Begins a slice.</summary>
+    /// <summary>Begins a slice: the events that are written to the output, and then sent together.</summary>
     void Begin(IFeedOutput output);
 }

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// A recent transaction as an immutable event, rendered once for all readers. It has the data, framed for Server-Sent
-/// Events, and the position of each change in it.
+/// A recent transaction as an event of the change feed. It is rendered (serialized) once, and shared by all readers. It
+/// has the JSON, framed as a Server-Sent Event, and the position of each change in that, so that a reader with a filter
+/// can copy only the changes that it wants. Immutable.
 /// </summary>
 internal sealed class RenderedEvent
 {
@@ -109,9 +110,9 @@ internal sealed class RenderedEvent
     );
 
     /// <summary>Renders events, one after the other. Not thread-safe.</summary>
-    /// <param name="mark">Follows the revision in an event's id, and identifies the cluster's history.</param>
+    /// <param name="cursorSuffix">Follows the revision in an event's id, and identifies the cluster's history.</param>
     /// <param name="tables">The node's table definitions, by which rows are formatted.</param>
-    internal sealed class Renderer(string mark = "", Definitions? tables = null) : IDisposable
+    internal sealed class Renderer(string cursorSuffix = "", Definitions? tables = null) : IDisposable
     {
         /// <summary>The largest event that is kept for all readers.</summary>
         private const int MaxEventBytes = 4 << 20;
@@ -143,7 +144,7 @@ internal sealed class RenderedEvent
             }
 
             Clear();
-            EventFrames.WriteBegin(_framed, iterator.Revision, mark);
+            EventFrames.WriteBegin(_framed, iterator.Revision, cursorSuffix);
             var dataStart = _framed.WrittenCount;
             ChangeJson.WriteHead(_framed, iterator.Revision, iterator.Term, iterator.Index, iterator.Time);
             while (iterator.NextChange())

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>The last of a feed's initial rows that its reader has received.</summary>
+/// <summary>
+/// Where an interrupted change feed resumes, if it was still sending the existing rows that precede its changes: the
+/// last row that its reader has received.
+/// </summary>
 /// <param name="Revision">The revision of all those rows.</param>
 internal sealed record SnapshotPosition(long Revision, string Table, ReadOnlyMemory<byte> Key)
 {

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Core.Changes;
 /// <summary>
 /// A reader's registration with the <see cref="ChangeHub"/>. The hub marks the revisions that concern the reader, and
 /// wakes it. The reader then runs on the waking thread until it has to wait, which saves a thread switch for each
-/// reader.
+/// reader. A mark is the number of a revision with a change that passes the reader's filter. The hub adds marks, and
+/// the reader takes them.
 /// </summary>
 /// <param name="filter">What it wants.</param>
 /// <param name="wake">

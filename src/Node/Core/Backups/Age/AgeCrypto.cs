@@ -38,7 +38,10 @@ internal static class AgeCrypto
     /// <summary>False for a point of low order, with which every private key yields the same secret.</summary>
     public static bool IsUsable(byte[] publicKey) => SharedSecret(new byte[KeyBytes], publicKey) is not null;
 
-    /// <summary>Encrypts a file key to a recipient, with a new ephemeral key whose public half is the share.</summary>
+    /// <summary>
+    /// Encrypts a file key to a recipient, with a new ephemeral key pair. The header must store both results: the
+    /// share, which is the ephemeral public key, and the encrypted file key.
+    /// </summary>
     public static (byte[] Share, byte[] WrappedKey) Wrap(byte[] fileKey, byte[] recipient)
     {
         var ephemeral = RandomNumberGenerator.GetBytes(KeyBytes);

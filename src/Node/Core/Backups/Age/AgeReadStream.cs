@@ -16,9 +16,13 @@ internal sealed class AgeReadStream : Stream
     // Null for a clear file.
     private ChaCha20Poly1305? _cipher;
 
-    // One byte more than a chunk: a chunk is the last one if nothing follows it.
+    // Encrypted bytes that were read from the file, and how many. The buffer holds one byte more than a chunk, because
+    // a chunk is known to be the last one only when no byte follows it.
     private byte[] _input = [];
     private int _inputLength;
+
+    // The plaintext of the current chunk, and the part of it that the caller has not read yet. In a clear file, _unread
+    // starts with the bytes that were read to recognise the format.
     private byte[] _output = [];
     private ReadOnlyMemory<byte> _unread;
     private long _chunkIndex;

@@ -21,7 +21,8 @@ internal sealed class ArchiveLedger
     // The revision that the last segment reaches; null without segments.
     private long? _lastSegmentRevision;
 
-    // The revision of the node's newest file, while the older ones have not been listed yet.
+    // Lets segments start before the first full listing has ended: the revision of the newest file that a quick listing
+    // has found. Null at any other time.
     private long? _resumedAt;
 
     // The full backup that is being written; null for none.
@@ -82,9 +83,10 @@ internal sealed class ArchiveLedger
     /// <summary>The revision that the next segment builds on; null if a full backup must come first.</summary>
     /// <param name="isInHistory">Whether the node still has all revisions after a given one.</param>
     /// <remarks>
-    /// It is usually the archived revision, where the last segment ends. There are two exceptions. If segments reach
-    /// 100, and a full backup has 120, the next segment still builds on 100, so that 101 to 119 can be restored too.
-    /// And if the history no longer has what follows the files, it builds on a full backup that is being written.
+    /// It is usually the archived revision, where the last segment ends. There are three exceptions. If segments reach
+    /// 100, and a full backup has 120, the next segment still builds on 100, so that 101 to 119 can be restored too. If
+    /// the node's history no longer has what follows the files, it builds on a full backup that is being written. And
+    /// before the first listing has ended, it builds on the file from <see cref="ResumeAt"/>.
     /// </remarks>
     public long? NextSegmentBase(Func<long, bool> isInHistory)
     {
@@ -96,10 +98,10 @@ internal sealed class ArchiveLedger
             // What the files will restore once the full backup that is being written is complete.
             long? afterPendingFull = _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null;
 
-            var resumed = _resumedAt is null ? null : _lastSegmentRevision ?? _resumedAt;
+            var beforeFirstListing = _resumedAt is null ? null : _lastSegmentRevision ?? _resumedAt;
 
             // Take the first candidate that the node's history still has.
-            long?[] candidates = [overtakenSegment, archived, afterPendingFull, resumed];
+            long?[] candidates = [overtakenSegment, archived, afterPendingFull, beforeFirstListing];
             return Array.Find(candidates, candidate => candidate is { } since && isInHistory(since));
         }
     }
@@ -166,9 +168,9 @@ internal sealed class ArchiveLedger
             spans.Add(_addedDuringListing);
             _spans = spans;
 
-            // The backups that this process wrote go last, whatever their names say. The others have the index -1, and
-            // keep their order. Otherwise a backup from before the clock was set back would stay the newest, and the
-            // next backup would always be due.
+            // Put the backups that this process wrote last, whatever the times in their names. Otherwise a backup from
+            // before the clock was set back would stay the newest, and the next backup would always be due. IndexOf
+            // returns -1 for all other backups, so those come first and keep their order.
             _backups = [.. files.Where(file => !file.IsSegment).OrderBy(file => _writtenBackups.IndexOf(file.Name))];
             _writtenBackups.RemoveAll(name => !_backups.Exists(file => file.Name == name));
             _lastSegmentRevision ??= files.FindLast(file => file.IsSegment)?.Revision;

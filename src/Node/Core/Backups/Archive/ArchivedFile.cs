@@ -17,7 +17,10 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// A restore may hold a million of these. So a file has no text of its own, and its name is put together on demand.
 /// </remarks>
 /// <param name="Folder">Its address without its name.</param>
-/// <param name="History">The name of the history that it belongs to: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
+/// <param name="History">
+/// Which epoch of which cluster it belongs to, as <c>CLUSTER-CLUSTERID-eEPOCH</c>. Each restore or recovery starts a
+/// new history.
+/// </param>
 /// <param name="Prefix">The start of its name, which identifies its node: <c>CLUSTER-NODE-eEPOCH-</c>.</param>
 /// <param name="Kind"><c>full</c>, <c>increment</c> or <c>segment</c>.</param>
 /// <param name="CreatedAt">When it was made, rounded down to a millisecond.</param>
@@ -86,8 +89,9 @@ internal sealed partial record ArchivedFile(
     public bool IsUnreadable { get; init; }
 
     /// <summary>
-    /// The id that tells apart clusters with the same history name. It comes from headers, so it is null where a
-    /// listing reads none: in a bucket, and in a history's subfolder.
+    /// The random id that tells apart clusters with the same <see cref="History"/>, as when one was started again on
+    /// empty disks. Only a file's header has it. It is null for a file in a bucket or in a history's subfolder, because
+    /// a listing reads no headers there.
     /// </summary>
     public string? HistoryId { get; init; }
 

@@ -5,13 +5,19 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>What a node knows of where a file in its backup folder or bucket comes from.</summary>
+/// <summary>
+/// Whether a file in a node's backup folder or bucket is a backup of the rows that the node has now. It may instead be
+/// of another history: that of an earlier cluster with the same name, or one that was lost when the cluster's disks
+/// were replaced by old copies.
+/// </summary>
 internal enum FileOrigin
 {
     /// <summary>The node wrote it from the history that it has now, so it may build on it and remove it.</summary>
     Own,
 
-    /// <summary>It may be of another history, so the node leaves it alone.</summary>
+    /// <summary>
+    /// It may be of another history, so the node leaves it alone: it neither builds on it nor removes it.
+    /// </summary>
     Unproven,
 
     /// <summary>It had a revision before the cluster did, so it is certainly of another history.</summary>
@@ -19,13 +25,20 @@ internal enum FileOrigin
 }
 
 /// <summary>
-/// A file in the data folder with the <see cref="FileOrigin"/> of backups, by their names. It shares the fate of the
-/// node's rows: if the data folder is lost or replaced by an old copy, the node no longer knows the later backups as
-/// its own. It also records which uploads were confirmed, and their lengths. Thread-safe.
+/// Remembers across restarts which files in the store (the backup folder or bucket) are this node's own, and which
+/// uploads were completed. The node claims each file before its upload and confirms it afterwards. After each listing
+/// of the store, <see cref="FileOwnership"/> judges the other files, and records their origins here. Thread-safe.
 /// </summary>
 /// <remarks>
-/// It names only the newest segments, so it does not grow with the archive's age. A segment that is left alone stands
-/// for its node's segments up to its revision. Any other older segment has no recorded origin.
+/// The journal is a file in the data folder, so it shares the fate of the node's rows. If that folder is lost or
+/// replaced by an old copy, the node no longer knows the later backups as its own. An entry has two lines, <c>ORIGIN
+/// NAME</c> and optionally <c>Length BYTES NAME</c>. Later lines override earlier ones.
+/// <para>
+/// Segments are the small, frequent files between backups, and may number a million. So the journal names only the
+/// newest. An entry for a segment that is not <c>Own</c> covers the older segments of the same node too: if node A's
+/// segment up to revision 500 is <c>Unproven</c>, so are A's unnamed segments up to 500. Any other unnamed segment has
+/// no recorded origin. A file's <c>Prefix</c> identifies the node that wrote it.
+/// </para>
 /// </remarks>
 internal sealed class BackupJournal(string dataFolder)
 {
@@ -33,14 +46,14 @@ internal sealed class BackupJournal(string dataFolder)
     public const string FileName = "backup-journal";
 
     /// <summary>
-    /// How many of a node's segments are named. So many of the last entries also stay if a listing lacks their files,
-    /// because it may be older than they are.
+    /// How many of each node's newest segments the journal names. Also how many of its last entries stay when a listing
+    /// lacks their files, which may have been written after the listing began.
     /// </summary>
     public const int RecentFiles = 1000;
 
     private const string LengthWord = JournalLines.LengthWord;
 
-    /// <summary>The first line of a journal that was begun before the node had judged the files in its store.</summary>
+    /// <summary>The first line of the file while <see cref="IsNew"/> is true.</summary>
     private const string NewWord = "New";
 
     /// <summary>The length of a file whose upload has begun, and was not confirmed.</summary>
@@ -51,14 +64,17 @@ internal sealed class BackupJournal(string dataFolder)
 
     private readonly Lock _gate = new();
     private readonly string _path = Path.Combine(dataFolder, FileName);
+
+    // By file name, in the order in which they were first recorded.
     private OrderedDictionary<string, Entry> _entries = [];
 
-    // By a node's prefix: the revision up to which its segments are left alone.
+    // For each node's prefix, the revision of its newest segment that is not Own. That entry covers the older ones.
     private Dictionary<string, long> _leftAloneUpTo = [];
 
-    // How many entries were added since old segments were dropped, and how many the file has that memory does not.
-    private int _added;
-    private int _dropped;
+    // How many entries were added since old segments were last dropped from memory, and how many dropped entries the
+    // file still has. The first count triggers the next drop, and the second a rewrite of the file.
+    private int _addedSinceDrop;
+    private int _staleInFile;
     private bool _isLoaded;
     private bool _isNew;
 
@@ -75,7 +91,10 @@ internal sealed class BackupJournal(string dataFolder)
         }
     }
 
-    /// <summary>Lets a new journal record uploads, and stay new until <see cref="Update"/>.</summary>
+    /// <summary>
+    /// Creates the file, so that uploads can be recorded before the first listing has ended. <see cref="IsNew"/> stays
+    /// true until <see cref="Update"/>, also after a restart.
+    /// </summary>
     public void BeginEarly()
     {
         lock (_gate)
@@ -124,11 +143,14 @@ internal sealed class BackupJournal(string dataFolder)
     }
 
     /// <summary>
-    /// Where a listing can start that must show all that the node builds on, and all that any node has written since
-    /// the node's newest file.
+    /// Chooses how far back a listing must go. It must show this node's newest full backup and the files after it, and
+    /// everything that any node has written since this node's newest file.
     /// </summary>
-    /// <param name="newestOnly">Whether the latter is enough.</param>
-    /// <returns>Null if the node has no full backup, or must see whether foreign files are still there.</returns>
+    /// <param name="newestOnly">Whether this node's files, too, are needed only from its newest one on.</param>
+    /// <returns>
+    /// Null if all files must be listed: the node has no full backup, or must see whether foreign files are still
+    /// there.
+    /// </returns>
     public ListingStart? RecentListing(bool newestOnly)
     {
         lock (_gate)
@@ -144,7 +166,8 @@ internal sealed class BackupJournal(string dataFolder)
                 return null;
             }
 
-            // After the clock was set back, a file is dated before the full backup that it builds on.
+            // Take the earliest time of the full backup and all files that build on it. That is usually the full
+            // backup's own, but not if the clock was set back after it.
             var full = own[fullAt];
             var oldest = own.Where((file, at) => file.IsSegment ? file.Revision > full.Revision : at >= fullAt)
                 .Min(file => file.CreatedAt);
@@ -183,16 +206,18 @@ internal sealed class BackupJournal(string dataFolder)
             var leftAloneBefore = _leftAloneUpTo.Count;
             var recentFrom = _entries.Count - RecentFiles;
 
-            // A segment that stands for others goes at once, or it would cover those of the store's next history.
-            Retain((entry, at) => !isGone(entry.File.Name) || (at >= recentFrom && !entry.StandsForOthers));
+            // Forget the files that are gone, except for recent entries. But forget a segment that covers older ones at
+            // once. Otherwise its entry would also cover the segments of the next history in this store.
+            Retain((entry, at) => !isGone(entry.File.Name) || (at >= recentFrom && !entry.CoversOlderSegments));
             foreach (var (file, origin) in changes)
             {
                 _entries[file.Name] = new Entry(file, origin, Length: null);
             }
 
-            // Own segments that are named would be exempt from a newer segment that is left alone.
+            // OriginOf prefers a segment's own entry to a newer segment that covers it. So if a segment has just lost
+            // the origin Own, the older entries of its node must lose it too.
             FindSegmentsLeftAlone();
-            foreach (var (name, entry) in _entries.Where(each => IsGivenUp(each.Value)).ToList())
+            foreach (var (name, entry) in _entries.Where(each => IsCoveredByChange(each.Value)).ToList())
             {
                 _entries[name] = entry with { Origin = FileOrigin.Unproven };
             }
@@ -206,7 +231,7 @@ internal sealed class BackupJournal(string dataFolder)
             RewriteIfMostlyStale();
         }
 
-        bool IsGivenUp(Entry entry) =>
+        bool IsCoveredByChange(Entry entry) =>
             entry is { Origin: FileOrigin.Own, File.IsSegment: true }
             && changes.Any(change =>
                 change is { Value: not FileOrigin.Own, Key.IsSegment: true }
@@ -221,7 +246,7 @@ internal sealed class BackupJournal(string dataFolder)
         {
             Load();
 
-            // The node may have given the file up during its upload.
+            // A listing during the upload may have given the file another origin, which must stay.
             if (_entries.GetValueOrDefault(entry.File.Name) is { Origin: not FileOrigin.Own })
             {
                 return;
@@ -247,7 +272,7 @@ internal sealed class BackupJournal(string dataFolder)
         }
 
         var leftOut = File.Exists(_path) ? JournalLines.Read(_path, RecentFiles, Parse) : 0;
-        _dropped += leftOut;
+        _staleInFile += leftOut;
         FindSegmentsLeftAlone();
         _isLoaded = true;
     }
@@ -274,10 +299,11 @@ internal sealed class BackupJournal(string dataFolder)
 
     private void Remember(Entry entry)
     {
-        // Drop first, so that an entry that is being read is still there for the line with its length.
-        if (_added >= RecentFiles)
+        // Drop the old segments before adding the entry. While the file is loaded, the next line may have the length of
+        // this entry, and must still find it.
+        if (_addedSinceDrop >= RecentFiles)
         {
-            _added = 0;
+            _addedSinceDrop = 0;
             var old = _entries
                 .Values.Where(each => each.File.IsSegment && each.Length != Unconfirmed)
                 .GroupBy(each => (each.File.Prefix, each.Origin), each => each.File)
@@ -288,25 +314,25 @@ internal sealed class BackupJournal(string dataFolder)
 
         var before = _entries.Count;
         _entries[entry.File.Name] = entry;
-        _added += _entries.Count - before;
+        _addedSinceDrop += _entries.Count - before;
     }
 
     private void Retain(Func<Entry, int, bool> stays)
     {
         var before = _entries.Count;
         _entries = new(_entries.Where((each, at) => stays(each.Value, at)));
-        _dropped += before - _entries.Count;
+        _staleInFile += before - _entries.Count;
     }
 
     private void FindSegmentsLeftAlone() =>
         _leftAloneUpTo = _entries
-            .Values.Where(entry => entry.StandsForOthers)
+            .Values.Where(entry => entry.CoversOlderSegments)
             .GroupBy(entry => entry.File.Prefix)
             .ToDictionary(node => node.Key, node => node.Max(entry => entry.File.Revision));
 
     private void RewriteIfMostlyStale()
     {
-        if (_dropped > Math.Max(RecentFiles, _entries.Count))
+        if (_staleInFile > Math.Max(RecentFiles, _entries.Count))
         {
             Rewrite();
         }
@@ -316,15 +342,21 @@ internal sealed class BackupJournal(string dataFolder)
     {
         var lines = _entries.Values.Select(entry => entry.Lines).Prepend(_isNew ? NewWord : "");
         SmallFile.Replace(LocalDisk.Instance, _path, Encoding.UTF8.GetBytes(string.Concat(lines)));
-        _dropped = 0;
+        _staleInFile = 0;
     }
 
-    /// <summary>What is known of one file. One that the node has adopted has no length.</summary>
+    /// <summary>
+    /// What is known of one file. <c>Length</c> is null if its origin was judged from a listing, and not recorded at
+    /// its upload.
+    /// </summary>
     private sealed record Entry(ArchivedFile File, FileOrigin Origin, long? Length)
     {
-        public bool StandsForOthers => File.IsSegment && Origin != FileOrigin.Own;
+        public bool CoversOlderSegments => File.IsSegment && Origin != FileOrigin.Own;
 
-        /// <summary>The line break comes first, so a line that a crash has cut short does not spoil the next.</summary>
+        /// <summary>
+        /// Its text in the file. Each line starts with its line break, so a line that a crash has cut short does not
+        /// spoil the next.
+        /// </summary>
         public string Lines =>
             $"\n{Origin} {File.Name}"
             + (

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </remarks>
 internal static class BackupRetention
 {
-    /// <summary>Tells which files the node's retained full backups make unnecessary; null if none.</summary>
+    /// <summary>Returns a test for the files that are no longer needed; null if all must stay.</summary>
     /// <param name="files">The history's backups and each node's newest segment, from the oldest to the newest.</param>
     /// <param name="made">The full backup that the node has just made. It is one of the files.</param>
     public static Func<ArchivedFile, bool>? Expired(
@@ -62,8 +62,9 @@ internal static class BackupRetention
     }
 
     /// <summary>
-    /// The same among all nodes of an archive, whose machines may be replaced before any has enough backups of its own.
-    /// Several nodes back up at once, so only one backup counts for each interval.
+    /// The oldest full backup that must stay, counting those of all nodes; null if there are too few, or the store is
+    /// no archive. This is for machines that are replaced before any of them has made <c>Keep</c> backups. Several
+    /// nodes back up at about the same time, so only one backup counts for each interval.
     /// </summary>
     private static ArchivedFile? FindOldestOfAllNodes(
         List<ArchivedFile> files,

@@ -27,6 +27,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>With frequent segments, a small archive is listed again after this many of their intervals.</summary>
     private const int SegmentsPerListing = 30;
 
+    /// <summary>How often the delay before a retry doubles at most, while backups keep failing.</summary>
+    private const int MaxDoublings = 6;
+
     /// <summary>The maximum delay before a failed backup is retried.</summary>
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMinutes(1);
 
@@ -37,7 +40,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private static readonly TimeSpan _listingInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Many recent files are listed less often. A request lists 1,000 files, so this allows two requests a minute.
+    /// The minimum interval between listings, for each file that the last one had. A request lists 1,000 files, so this
+    /// allows two requests a minute.
     /// </summary>
     private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
 
@@ -145,7 +149,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             }
             catch (Exception unexpected) when (!token.IsCancellationRequested)
             {
-                // The task is logged and restarted by its runner, which knows nothing of the status.
+                // Show the error in the status. BackgroundTasks then logs the exception, and restarts this task.
                 _source.UpdateReport(report => report with { Error = OneLine.Of(unexpected) });
                 throw;
             }
@@ -324,7 +328,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             }
 
             // Make a full backup if one is due, or if the history does not allow an increment.
-            using var backup = increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt);
+            using var backup = increment ?? await _source.PrepareFullAsync(token, caughtUpAt: caughtUpAt);
 
             // Let segments build on a full backup while it is still being written.
             _archive.Ledger.SetPendingFull(increment is null ? backup.Header : null);
@@ -388,7 +392,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     {
         // Segments may be waiting for this loop, so it retries at their pace. But each failed backup costs a
         // checkpoint and two audit lines, so those double the pause.
-        var pause = (_schedule.ArchiveEvery ?? _maxRetryDelay) * (1 << Math.Clamp(_failedBackups - 1, 0, 6));
+        var pause = (_schedule.ArchiveEvery ?? _maxRetryDelay) * (1 << Math.Clamp(_failedBackups - 1, 0, MaxDoublings));
         pause = new[] { pause, _schedule.Every, _maxRetryDelay }.Min();
 
         // Quick retries with the same reason would flood the log.

@@ -65,7 +65,10 @@ internal sealed partial class FileOwnership(
 
     /// <summary>Selects the files of a listing that are proven to be of this node's history.</summary>
     /// <param name="catchUpAsync">Waits until this replica has every write that was acknowledged so far.</param>
-    /// <returns>Null if the listing has only recent files, and some of those may be of another history.</returns>
+    /// <returns>
+    /// Null if the listing has only the recent files, and those are not enough to decide. The caller must then list all
+    /// files.
+    /// </returns>
     /// <exception cref="IOException">The store failed, or is the archive of another history.</exception>
     public async Task<List<ArchivedFile>?> SelectOwnAsync(
         NodeListing listing,
@@ -113,7 +116,7 @@ internal sealed partial class FileOwnership(
         var isStoreOfThisHistory = otherMarkers.Count == 0 && (_hasMarker || HistoryId == _owner.ClusterId);
         bool HasHistoryId(ArchivedFile file) => file.HistoryId is { } id ? id == HistoryId : isStoreOfThisHistory;
 
-        // Only the files that a restore could confuse with this node's own can force it to keep apart.
+        // A file of another history is a danger only if a restore could confuse it with this node's own.
         var lookalikes = LookalikesIn(files);
         RecordOrigins(listing, files, lookalikes, HasHistoryId);
 
@@ -131,8 +134,9 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
-    /// Whether a node with a new journal may write before it has judged all files: the store has only this cluster's
-    /// marker, and none of the nodes' newest files has a write that the cluster has lost. It records nothing.
+    /// Whether a node with a new journal may write segments before it has judged all files. Two things must hold: the
+    /// store has only this cluster's marker, and none of the nodes' newest files is proven to be foreign. This records
+    /// nothing in the journal.
     /// </summary>
     public async Task<bool> MayContinueAsync(
         List<ArchivedFile> newest,
@@ -147,8 +151,9 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
-    /// Whether the node may remove a file, after a whole listing was judged. The files that are still unrecorded then
-    /// are its own old segments, and other nodes' files with the history id.
+    /// Whether the node may build on a file and remove it. This is valid after <see cref="SelectOwnAsync"/> has judged
+    /// a whole listing. A file that has no origin even then is either one of the node's old segments, which the journal
+    /// no longer names, or another node's file with the right history id.
     /// </summary>
     public bool IsOfThisHistory(ArchivedFile file) => OriginOf(file) is FileOrigin.Own or null;
 
@@ -200,7 +205,7 @@ internal sealed partial class FileOwnership(
     /// </summary>
     private List<ArchivedFile> LookalikesIn(List<ArchivedFile> files)
     {
-        // This node's files may have another id than the cluster, because they are from before it drew one.
+        // The node's older files may have another id, if it wrote them before the cluster drew its history id.
         var ownIds = files
             .Where(file => OriginOf(file) == FileOrigin.Own)
             .Select(file => file.HistoryId)

@@ -5,9 +5,14 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>Lists the backups of a <see cref="FolderStore"/>, each with its history.</summary>
 /// <remarks>
-/// A subfolder names the history of its files. A loose file, one that lies directly in the folder, has it only in its
-/// header. Loose segments may number a million, so they are grouped into runs: one node's segments between two of its
-/// backups. A new cluster begins with a full backup, so the first and the last segment of a run stand for the others.
+/// A history is one epoch of one cluster, and a file's name does not fully identify it. For a file in a subfolder, the
+/// subfolder's name does. For a loose file, which lies directly in the folder, only its header does.
+/// <para>
+/// Loose segments (the small files between backups) may number a million, too many to open. So they are grouped into
+/// runs: one node's segments between two of its backups. A new cluster begins with a full backup, so a run is of one
+/// history, and only its first and last segment are examined. Those segments and all loose backups are the samples. A
+/// file's <c>Prefix</c> identifies its node.
+/// </para>
 /// </remarks>
 /// <param name="history">The history to list; null for all.</param>
 /// <param name="start">Which files are recent enough; null for all.</param>
@@ -24,6 +29,8 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
 
     // The times of the loose backups, in order, by their node's prefix.
     private Dictionary<string, List<DateTimeOffset>> _backupTimes = [];
+
+    // The oldest and the newest segment of each run, by the key from RunOf.
     private readonly Dictionary<(string Prefix, int Number), (ArchivedFile First, ArchivedFile Last)> _runs = [];
 
     /// <summary>Reads the folder while it is enumerated.</summary>
@@ -101,19 +108,22 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
     private bool BuildsOn(ArchivedFile later, ArchivedFile earlier) =>
         later.Since <= earlier.Revision || (later.IsSegment && earlier.IsSegment && RunOf(later) == RunOf(earlier));
 
+    /// <summary>Identifies a segment's run by its node, and by how many of that node's backups precede it.</summary>
     private (string Prefix, int Number) RunOf(ArchivedFile segment)
     {
         var found = _backupTimes.GetValueOrDefault(segment.Prefix)?.BinarySearch(segment.CreatedAt) ?? -1;
         return (segment.Prefix, found < 0 ? ~found : found + 1);
     }
 
-    /// <summary>Lists the loose segments. One that is not identified gets the history of its run's first.</summary>
+    /// <summary>
+    /// Lists the loose segments. One that is no sample gets the history of the first segment of its run.
+    /// </summary>
     private IEnumerable<ArchivedFile> LooseSegments(List<ArchivedFile> identified)
     {
         var samples = identified.Where(file => file.IsSegment).ToLookup(file => (RunOf(file), file.CreatedAt));
         foreach (var segment in _runs.Count == 0 ? [] : LooseFiles(BackupFormat.SegmentSuffix))
         {
-            // A run that has begun during this listing is left to the next.
+            // A run that has begun during this listing has no sample. It yields nothing until the next listing.
             var run = RunOf(segment);
             var isSample = samples.Contains((run, segment.CreatedAt));
             var sampledAt = isSample ? segment.CreatedAt : _runs.GetValueOrDefault(run).First?.CreatedAt ?? default;
@@ -146,14 +156,20 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
             .Append(_root)
             .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history ?? each.Name) == each.Name && each.Exists);
 
-    /// <summary>In the root, only encrypted files count here, because the others are loose files.</summary>
+    /// <summary>
+    /// Lists the files whose folder names their history. If that is the root itself, only its encrypted files count,
+    /// because <see cref="LooseFiles"/> lists the others.
+    /// </summary>
     private IEnumerable<ArchivedFile> FilesInSubfolders() =>
         HistoryFolders()
             .SelectMany(each =>
                 FilesIn(each, each.Name, extension: "").Where(file => each != _root || file.IsEncrypted)
             );
 
-    /// <summary>Only a name that passes the filters costs an allocation and a system call.</summary>
+    /// <summary>
+    /// Lists the backups in one folder whose names contain <paramref name="extension"/>, and are recent enough. It
+    /// filters by name first, so that the other files cost no allocation and no system call.
+    /// </summary>
     private IEnumerable<ArchivedFile> FilesIn(DirectoryInfo parent, string ofHistory, string extension) =>
         new FileSystemEnumerable<FileInfo>(
             parent.FullName,

@@ -96,6 +96,9 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         return Task.CompletedTask;
     }
 
+    /// <summary>
+    /// Creates the folder if necessary, and deletes the unfinished files that nobody writes any more.
+    /// </summary>
     public Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
     {
         var existed = Directory.Exists(folder);

@@ -7,6 +7,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <remarks>
 /// The files are grouped by history, which is one epoch of one cluster, and has a name of the form
 /// <c>CLUSTER-CLUSTERID-eEPOCH</c>. A marker is an empty file whose name says which cluster writes those files.
+/// Segments are the small, frequent files that save new revisions between two backups.
 /// </remarks>
 internal interface IBackupStore : IDisposable
 {

@@ -1,12 +1,17 @@
 using System.Globalization;
-using Place = (long Revision, long Day, long Time);
+using SortKey = (long Revision, long Day, long Time);
 
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>Reads the lines of a <see cref="BackupJournal"/>, without those of old segments.</summary>
+/// <summary>
+/// Reads the file of a <see cref="BackupJournal"/> at its first use, and leaves out the lines of old segments (the
+/// small, frequent backup files). A line is <c>ORIGIN NAME</c> or <c>Length BYTES NAME</c>, where NAME is the name of a
+/// backup file.
+/// </summary>
 /// <remarks>
-/// The journal of 0.4.0 names every segment, so it may have a million lines. Even objects that are dropped again would
-/// make the heap grow. So a first pass finds the newest segments, and no pass allocates for the others.
+/// A journal that release 0.4.0 wrote names every segment, so it may have a million lines. Parsing them all would grow
+/// the heap, even if most were dropped at once. So the file is read twice: the first pass finds the newest segments,
+/// and the second passes their lines on. Neither allocates for the other segments.
 /// </remarks>
 internal static class JournalLines
 {
@@ -18,11 +23,16 @@ internal static class JournalLines
     /// <summary>Passes on the lines in their order, and returns how many it has left out.</summary>
     /// <param name="path">The journal.</param>
     /// <param name="keep">How many of the newest segments of each node and origin are passed on.</param>
-    /// <param name="read">Gets a line. A segment with a length is never left out, because it may be incomplete.</param>
+    /// <param name="read">
+    /// Gets a line. A segment with a <c>Length</c> line is never left out, because only that line can show that its
+    /// upload is incomplete.
+    /// </param>
     public static int Read(string path, int keep, Action<string> read)
     {
+        // The first pass collects the names that have a Length line. Of the other segments, it keeps the newest in a
+        // min-heap for each origin and node, so the top of a heap is the oldest one that stays.
         var withLength = new HashSet<string>().GetAlternateLookup<ReadOnlySpan<char>>();
-        var newest = new Dictionary<string, PriorityQueue<Place, Place>>().GetAlternateLookup<ReadOnlySpan<char>>();
+        var newest = new Dictionary<string, PriorityQueue<SortKey, SortKey>>().GetAlternateLookup<ReadOnlySpan<char>>();
         ForEachLine(
             path,
             line =>
@@ -31,14 +41,15 @@ internal static class JournalLines
                 {
                     _ = withLength.Add(NameIn(line));
                 }
-                else if (PlaceOfSegment(line, out var group) is { } place && !withLength.Contains(NameIn(line)))
+                else if (SortKeyOfSegment(line, out var group) is { } key && !withLength.Contains(NameIn(line)))
                 {
-                    // The line that confirms an upload follows one with a length, and so does not count again.
-                    var places = newest.TryGetValue(group, out var found) ? found : newest[group] = new();
-                    places.Enqueue(place, place);
-                    if (places.Count > keep)
+                    // An upload writes two entries, before and after it. The second follows a Length line, and so does
+                    // not count again.
+                    var heap = newest.TryGetValue(group, out var found) ? found : newest[group] = new();
+                    heap.Enqueue(key, key);
+                    if (heap.Count > keep)
                     {
-                        _ = places.Dequeue();
+                        _ = heap.Dequeue();
                     }
                 }
             }
@@ -50,9 +61,9 @@ internal static class JournalLines
             line =>
             {
                 if (
-                    PlaceOfSegment(line, out var group) is { } place
+                    SortKeyOfSegment(line, out var group) is { } key
                     && !withLength.Contains(NameIn(line))
-                    && place.CompareTo(newest[group].Peek()) < 0
+                    && key.CompareTo(newest[group].Peek()) < 0
                 )
                 {
                     leftOut++;
@@ -68,13 +79,19 @@ internal static class JournalLines
 
     private static ReadOnlySpan<char> NameIn(ReadOnlySpan<char> line) => line[(line.LastIndexOf(' ') + 1)..];
 
-    /// <summary>Its place in <see cref="ArchivedFile.Order"/>; null unless the line names a segment.</summary>
+    /// <summary>
+    /// The sort key of a line's segment, as in <see cref="ArchivedFile.Order"/>; null unless the line names a segment.
+    /// </summary>
     /// <param name="line">The line.</param>
-    /// <param name="group">Its start, which has the origin and the node's prefix.</param>
-    private static Place? PlaceOfSegment(ReadOnlySpan<char> line, out ReadOnlySpan<char> group)
+    /// <param name="group">
+    /// The line up to the time in the name: the origin, and the prefix that identifies the node.
+    /// </param>
+    private static SortKey? SortKeyOfSegment(ReadOnlySpan<char> line, out ReadOnlySpan<char> group)
     {
         const int dayDigits = 8;
         const int timeDigits = 9;
+
+        // The name ends like 20270131T175900123Z-r152-since150.raftsegment: the day, the time and the revision.
         var timeEnd = line.LastIndexOf("Z-r", StringComparison.Ordinal);
         var dayAt = timeEnd - timeDigits - "T".Length - dayDigits;
         var revisionEnd = line.LastIndexOf("-since", StringComparison.Ordinal);
@@ -106,7 +123,8 @@ internal static class JournalLines
                 read(text[..end]);
             }
 
-            // What fills the buffer is no entry, but what a crash has left.
+            // Keep the incomplete last line for the next read. If it fills the whole buffer, it is garbage that a crash
+            // has left, and is dropped.
             held = text.Length < buffer.Length ? text.Length : 0;
             text[..held].CopyTo(buffer);
         }

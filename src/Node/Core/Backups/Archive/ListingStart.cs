@@ -3,8 +3,9 @@ using System.Globalization;
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// Limits one listing to recent files, so that its cost does not grow with the archive's age. One node's names sort by
-/// their time, so a bucket can skip the older ones.
+/// Limits one listing of a backup folder or bucket to recent files, so that its cost does not grow with the archive's
+/// age. A file's name starts with a prefix that identifies its node, followed by its time. So one node's names sort by
+/// time, and a bucket can skip the older ones.
 /// </summary>
 /// <param name="ownPrefix">The prefix of the listing node's files.</param>
 /// <param name="own">The earliest time of its files that are listed.</param>
@@ -20,15 +21,21 @@ internal sealed class ListingStart(string ownPrefix, DateTimeOffset own, DateTim
     /// <summary>The earliest time of other nodes' files that are listed.</summary>
     public DateTimeOffset Time => others;
 
-    /// <summary>Whether a bucket also lists the old files that its responses have anyway.</summary>
+    /// <summary>
+    /// Whether old files are listed too if a bucket has sent them anyway, on a page that could not be skipped.
+    /// </summary>
     public bool KeepsFetched { get; init; }
 
-    /// <summary>Whether the store has saved work by this start. The listing sets it.</summary>
+    /// <summary>
+    /// Whether old files were left out. The store sets this while it lists. If it stays false, the caller gains nothing
+    /// from an earlier start.
+    /// </summary>
     public bool HasSkipped { get; set; }
 
     /// <summary>
-    /// Starts that lie ever further before a time, for a caller that does not know how old the files are that it needs.
-    /// Each reaches four times as far, so the listings that were too short add a third to the cost.
+    /// Yields ever earlier starts, for a caller that does not know how old the files are that it needs. The first goes
+    /// back from <paramref name="time"/> by <paramref name="first"/>, and each further one four times as far. So the
+    /// listings that were too short add only a third to the cost.
     /// </summary>
     public static IEnumerable<ListingStart> Widening(DateTimeOffset time, TimeSpan first, bool keepsFetched = false)
     {
@@ -44,8 +51,14 @@ internal sealed class ListingStart(string ownPrefix, DateTimeOffset own, DateTim
     /// <summary>Whether a backup's name is too old. It allocates nothing: a folder asks for each file.</summary>
     public bool Skips(ReadOnlySpan<char> name)
     {
+        // The time ends with the Z in a name such as PREFIX20270131T175900123Z-r152.raftbackup.
         var timeAt = name.LastIndexOf("Z-r", StringComparison.Ordinal) + 1 - _own.Length;
-        return timeAt > 0
-            && name[timeAt..].SequenceCompareTo(name[..timeAt].SequenceEqual(ownPrefix) ? _own : _others) < 0;
+        if (timeAt <= 0)
+        {
+            return false;
+        }
+
+        var earliest = name[..timeAt].SequenceEqual(ownPrefix) ? _own : _others;
+        return name[timeAt..].SequenceCompareTo(earliest) < 0;
     }
 }

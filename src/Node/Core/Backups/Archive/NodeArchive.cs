@@ -13,6 +13,12 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <see cref="BackupScheduler"/> for full backups and increments, and the <see cref="SegmentArchiver"/> for the small
 /// files in between.
 /// </summary>
+/// <remarks>
+/// The store may also have files of other nodes, and of earlier clusters with the same name. A file's <c>Prefix</c>
+/// identifies the node that wrote it, and <c>_owner</c> has this node's prefix and the name of its history (its cluster
+/// and epoch). A listing first reads the store, and then lets <c>ownership</c> select the files that are proven to be
+/// of this history. An archive is a store that the whole cluster shares.
+/// </remarks>
 /// <param name="source">Has the node's name and its history.</param>
 /// <param name="store">The folder or bucket.</param>
 /// <param name="schedule">Says whether the store is reserved for this history.</param>
@@ -46,7 +52,10 @@ internal sealed partial class NodeArchive(
     /// </summary>
     private static readonly TimeSpan _readIndexTimeout = TimeSpan.FromSeconds(30);
 
+    /// <summary>How far back the search for any node's newest file lists at first.</summary>
     private static readonly TimeSpan _firstLookBack = TimeSpan.FromMinutes(15);
+
+    /// <summary>Far longer than any upload takes. Another node's unfinished file of this age is abandoned.</summary>
     private static readonly TimeSpan _maxUploadTime = TimeSpan.FromDays(7);
 
     private readonly BackupOwner _owner = source.Owner;
@@ -55,10 +64,12 @@ internal sealed partial class NodeArchive(
     // show a part of such a file, so it ignores them, and the ledger remembers them itself.
     private readonly ConcurrentDictionary<string, bool> _uploads = [];
     private readonly Lock _uploadsGate = new();
+
+    // The uploads that have failed since the last listing.
     private int _failedUploads;
     private volatile bool _wasListed;
 
-    // The length that the last backup has reached, also if it has failed.
+    // How many bytes the last backup wrote, even if it failed. The next one estimates its length from that.
     private long _lastBackupBytes;
 
     /// <summary>The folder's path, or the bucket's URL.</summary>
@@ -125,7 +136,8 @@ internal sealed partial class NodeArchive(
             (listing, files) = await ListAsync(start: null, token);
         }
 
-        // If the newest segment with the node's name has just been given up, so have the others.
+        // Of the node's segments, "files" has only the newest. If ownership has rejected that one, the older ones are
+        // rejected with it, so their revisions don't count.
         var own = files!.FindAll(file => file.Prefix == _owner.Prefix);
         Ledger.EndListing(own, own.Exists(file => file.IsSegment) ? listing.OwnSegments : new([]));
         ListedFiles = listsAll ? ListedFiles : listing.Count;
@@ -133,7 +145,8 @@ internal sealed partial class NodeArchive(
         _wasListed = true;
         WarnIfFilesVanished(archivedBefore);
 
-        // An upload without a confirmation may be complete, so it stays until other files have its revisions.
+        // Remove the files of unconfirmed uploads, but only once other files have their revisions. Such a file may be
+        // complete after all, and the only copy.
         var replaced = listing.Incomplete.Where(file =>
             file.Revision <= Ledger.ArchivedRevision && ownership.IsOfThisHistory(file)
         );
@@ -172,7 +185,9 @@ internal sealed partial class NodeArchive(
         {
             journal.Claim(file);
 
-            // The estimate lacks the tables without a leader. Some servers reject an upload whose parts grow for that.
+            // The expected length decides the size of an upload's parts, and some servers reject parts of unequal size.
+            // ExpectedBytes leaves out the tables without a leader, so also allow for the last backup and half as much
+            // again.
             var earlierBytes = file.IsSegment ? 0 : Math.Max(_lastBackupBytes, Ledger.Newest?.Bytes ?? 0);
             var expectedBytes = Math.Max(backup.ExpectedBytes, earlierBytes + (earlierBytes / 2));
             var bytes = await store.WriteAsync(address, expectedBytes, WriteAsync, token);
@@ -214,15 +229,21 @@ internal sealed partial class NodeArchive(
         }
     }
 
-    /// <summary>Another node may be gone for good. No upload takes as long as it is given here.</summary>
+    /// <summary>
+    /// Whether nobody writes an unfinished file any more. This node knows which of its own uploads still run. Another
+    /// node's file in an archive is judged by its age, because that node may be gone for good.
+    /// </summary>
     private bool IsAbandoned(ArchivedFile unfinished) =>
         unfinished.Prefix == _owner.Prefix
-            ? _uploads.GetValueOrDefault(unfinished.Name, true)
+            ? _uploads.GetValueOrDefault(unfinished.Name, defaultValue: true)
             : schedule.IsArchive
                 && unfinished.MayBeOf(_owner.History)
                 && time.GetUtcNow() - unfinished.CreatedAt > _maxUploadTime;
 
-    /// <summary>The node's newest file; null if it is in doubt, or if listing the others takes no longer.</summary>
+    /// <summary>
+    /// Finds the node's newest file by a short listing, at the time that the journal gives. Returns null if the file
+    /// may be of another history, or if the node has so few segments that the regular listing is as quick.
+    /// </summary>
     private async Task<ArchivedFile?> NewestOwnAsync(CancellationToken token)
     {
         if (!journal.HasManySegments || journal.RecentListing(newestOnly: true) is not { } start)
@@ -234,7 +255,11 @@ internal sealed partial class NodeArchive(
         return files?.FindLast(file => file.Prefix == _owner.Prefix);
     }
 
-    /// <summary>The same for a new data folder, which does not know when the last file was written.</summary>
+    /// <summary>
+    /// Finds the newest file of any node, for a new data folder, whose journal does not know when that was written. It
+    /// lists ever further back until it finds a file. Returns null if the files may be of another history, or if the
+    /// store is so small that the regular listing is as quick.
+    /// </summary>
     private async Task<ArchivedFile?> NewestOfAnyNodeAsync(CancellationToken token)
     {
         foreach (var start in ListingStart.Widening(time.GetUtcNow(), _firstLookBack))
@@ -261,7 +286,9 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>Lists files, and selects those that are complete and of this history.</summary>
-    /// <returns>No files if only a listing of all can tell.</returns>
+    /// <returns>
+    /// <c>Files</c> is null if the recent files are not enough to decide, so that all must be listed.
+    /// </returns>
     private async Task<(NodeListing Listing, List<ArchivedFile>? Files)> ListAsync(
         ListingStart? start,
         CancellationToken token

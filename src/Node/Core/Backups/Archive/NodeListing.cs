@@ -1,19 +1,22 @@
 namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>
-/// What a node retains of one listing. It has every full backup and increment. Segments may number a million, so the
-/// newest one of each node stands for the others, and the node's own are reduced to the revisions that they cover.
+/// The result of listing a node's backup folder or bucket, in bounded memory. It has every full backup and increment.
+/// Segments, the small files between those, may number a million. So it keeps only the newest segment of each node, and
+/// the ranges of revisions that this node's segments cover.
 /// </summary>
-/// <param name="ownPrefix">The prefix of the node's files.</param>
+/// <param name="ownPrefix">The start of the names of this node's files. Each node has its own.</param>
 /// <param name="journal">Knows which files are the node's, and which are complete.</param>
 /// <param name="start">Where the listing starts; null if it has all files.</param>
 internal sealed class NodeListing(string ownPrefix, BackupJournal journal, ListingStart? start)
 {
     private readonly List<ArchivedFile> _backups = [];
     private readonly Dictionary<(string Prefix, string? HistoryId), ArchivedFile> _newestSegments = [];
-    private readonly HashSet<string> _journaled = [];
 
-    /// <summary>Whether it has the old files too.</summary>
+    // The listed files that the journal names too.
+    private readonly HashSet<string> _listedFromJournal = [];
+
+    /// <summary>Whether all files were listed, and not only the recent ones.</summary>
     public bool IsWhole => start is null;
 
     /// <summary>How many files were listed.</summary>
@@ -22,14 +25,17 @@ internal sealed class NodeListing(string ownPrefix, BackupJournal journal, Listi
     /// <summary>The node's files of which the store may have only a part. Some servers list such objects.</summary>
     public List<ArchivedFile> Incomplete { get; } = [];
 
-    /// <summary>The revisions of the complete segments with the node's name that are not left alone.</summary>
+    /// <summary>
+    /// The revisions of this node's complete segments, except those that the journal suspects of being from another
+    /// history.
+    /// </summary>
     public RevisionSpans OwnSegments { get; } = new([]);
 
     /// <summary>The backups, the newest segments and the incomplete files, from the oldest to the newest.</summary>
     public List<ArchivedFile> Files() => ArchivedFile.InOrder([.. _backups, .. _newestSegments.Values, .. Incomplete]);
 
-    /// <summary>Whether the listing would have shown a file that the journal names, and has not.</summary>
-    public bool Lacks(string name) => start?.Skips(name) != true && !_journaled.Contains(name);
+    /// <summary>Whether a file that the journal names is gone: it is recent enough to be listed, but was not.</summary>
+    public bool Lacks(string name) => start?.Skips(name) != true && !_listedFromJournal.Contains(name);
 
     /// <summary>Adds a listed file.</summary>
     public void Add(ArchivedFile file)
@@ -38,7 +44,7 @@ internal sealed class NodeListing(string ownPrefix, BackupJournal journal, Listi
         var name = file.Name;
         if (journal.Has(name))
         {
-            _journaled.Add(name);
+            _listedFromJournal.Add(name);
             if (journal.IsIncomplete(file))
             {
                 Incomplete.Add(file);

@@ -1,13 +1,18 @@
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>The revisions that increments and segments cover. Spans that touch or overlap are merged.</summary>
+/// <summary>
+/// The ranges of revisions that incremental backup files cover, from which follows how far a restore can get. A span
+/// (100, 150) has the revisions 101 to 150. Spans that touch or overlap are merged, so a million consecutive files need
+/// only one.
+/// </summary>
 internal sealed class RevisionSpans
 {
+    /// <summary>How many new spans are collected at least, before they are sorted and merged.</summary>
     private const int MinUnmerged = 1024;
 
     private readonly List<(long Since, long Revision)> _spans = [];
 
-    // How many spans were left by the last merge. Those behind them are in any order, as a folder lists its files.
+    // The first _merged spans are sorted and disjoint. The later ones were added since, in any order.
     private int _merged;
 
     /// <summary>Creates the spans of some files. Full backups are ignored.</summary>

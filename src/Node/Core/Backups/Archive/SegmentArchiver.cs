@@ -84,7 +84,7 @@ internal sealed partial class SegmentArchiver(
         }
         catch (Exception unexpected) when (!token.IsCancellationRequested)
         {
-            // The task is logged and restarted by its runner, which knows nothing of the status.
+            // Show the error in the status. BackgroundTasks then logs the exception, and restarts this task.
             source.UpdateReport(report => report with { Segments = before with { Error = OneLine.Of(unexpected) } });
             throw;
         }

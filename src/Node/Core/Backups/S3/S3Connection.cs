@@ -42,8 +42,10 @@ internal sealed class S3Connection : IDisposable
     /// <summary>Names the server in error messages, because a wrong one is a likely cause.</summary>
     private readonly string _server;
 
-    // Whether a request has succeeded since the start, or since the last outage that was too long.
+    // Whether any request has succeeded, which shows that the endpoint is right.
     private volatile bool _hasSucceeded;
+
+    // Whether an outage has lasted longer than _maxOutage. No request waits one out until the next success.
     private volatile bool _hasGivenUp;
 
     /// <summary>Reads the credentials. The client is created at the first request.</summary>
@@ -61,8 +63,9 @@ internal sealed class S3Connection : IDisposable
     public S3Options Options { get; }
 
     /// <summary>
-    /// Makes requests outlast minutes of transient failures, and gets a line before each long pause. A restore sets it,
-    /// because it would have to start again. A node does not, because it repeats its work anyway.
+    /// If this is set, requests are retried through an outage of up to 15 minutes, and it is called with a warning
+    /// before each long pause. A restore sets it, because it would otherwise have to start again. A node leaves it
+    /// null, because its schedule retries a failed backup anyway.
     /// </summary>
     public Action<string>? OnOutage { get; init; }
 
@@ -119,7 +122,7 @@ internal sealed class S3Connection : IDisposable
                     throw error;
                 }
 
-                if (WaitsOut(failure, failingSince ??= _time.GetTimestamp()))
+                if (ShouldWaitOutOutage(failure, failingSince ??= _time.GetTimestamp()))
                 {
                     pause = LongPause(attempt, failure);
                     if (pause >= TimeSpan.FromSeconds(1))
@@ -146,10 +149,10 @@ internal sealed class S3Connection : IDisposable
     }
 
     /// <summary>
-    /// Whether to go on retrying a transient failure. A wrong endpoint must fail at once, so the server must have
-    /// responded before, or must be asking for patience.
+    /// Whether to retry a transient failure beyond <see cref="MaxAttempts"/>. A wrong endpoint must fail at once, so
+    /// this needs an earlier successful request, or a response that says that the server is busy.
     /// </summary>
-    private bool WaitsOut(Exception failure, long failingSince)
+    private bool ShouldWaitOutOutage(Exception failure, long failingSince)
     {
         _hasGivenUp |= _time.GetElapsedTime(failingSince) >= _maxOutage;
         var isBusy =
@@ -250,7 +253,10 @@ internal sealed class S3Connection : IDisposable
         return new AmazonS3Client(config);
     }
 
-    /// <summary>A profile's role is assumed with the profile's source credentials, and a pod's role with none.</summary>
+    /// <summary>
+    /// Creates the client with which the SDK assumes a role. For a role in an AWS profile, the client has that
+    /// profile's source credentials. For the role of a Kubernetes pod it needs none.
+    /// </summary>
     private static AmazonSecurityTokenServiceClient CreateRoleClient(CreateInstanceContext context)
     {
         var wanted = context.SecurityTokenServiceClientContextData;
@@ -261,7 +267,8 @@ internal sealed class S3Connection : IDisposable
                 )?.SourceCredentials
                 : null;
 
-        // The SDK does not say which role of a chain it wants, so that would ask for the same client for ever.
+        // Reject a role whose source is another role. The SDK does not say for which of the two it wants a client, so
+        // it would call this method recursively without end.
         return source is AssumeRoleAWSCredentials
             ? throw new IOException("the profile assumes one role by another: name a credentials file instead")
             : new(source ?? new AnonymousAWSCredentials(), wanted.Region);

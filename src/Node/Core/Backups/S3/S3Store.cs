@@ -6,17 +6,28 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Core.Backups.S3;
 
 /// <summary>Backups in a bucket of S3, as objects named <c>PREFIX/HISTORY/NAME</c>.</summary>
+/// <remarks>
+/// HISTORY names one epoch of one cluster. A NAME starts with a prefix that identifies its node, followed by its time,
+/// so a bucket lists each node's files together, oldest first.
+/// </remarks>
 /// <param name="url">The bucket and the prefix.</param>
 /// <param name="connection">Sends the requests. The store owns it.</param>
 internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 {
     public string Location => url.ToString();
 
-    /// <summary>The URL of an archive that a listing has seen further down; null for none.</summary>
+    /// <summary>
+    /// The URL of backups that a listing has found below a longer prefix; null for none. The offline commands suggest
+    /// it if the given URL has no backups.
+    /// </summary>
     public S3Url? NearbyArchive { get; private set; }
 
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
+    /// <summary>
+    /// Lists the backups page by page. With a <paramref name="start"/>, it jumps over old files: if a page ends among
+    /// the old files of a node, the next request uses S3's <c>start-after</c> to continue at that node's recent ones.
+    /// </summary>
     public async IAsyncEnumerable<ArchivedFile> ListAsync(
         string? history,
         ListingStart? start,
@@ -28,9 +39,13 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             BucketName = url.Bucket,
             Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
         };
-        var maySkip = start is not null;
-        var (skippedFrom, skippedTo) = ("", "");
-        var (fetched, repeats) = (0, 0);
+        var mayJump = start is not null;
+
+        // The last key before the last jump, and that jump's start-after; both empty before the first jump.
+        var (jumpedFrom, jumpedTo) = ("", "");
+
+        // How many keys the server has sent, and at most how many of the next ones it has sent before.
+        var (fetched, repeatsLeft) = (0, 0);
         do
         {
             var page = await connection.SendAsync(
@@ -41,15 +56,17 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             var objects = page.S3Objects ?? [];
             foreach (var each in objects)
             {
-                // A server that ignores start-after begins again with its first key. Its order may not be that of the
-                // names, so the repeated keys are those up to the last one that it had sent.
-                if (maySkip && string.CompareOrdinal(each.Key, skippedTo) <= 0)
+                // A key from before the jump's target shows that the server ignores start-after, and has begun again
+                // with its first key. Stop jumping, and drop the keys that it repeats. They can't be recognised by
+                // comparing names, because such a server may not sort. So drop keys until jumpedFrom comes again, but
+                // no more than were fetched.
+                if (mayJump && string.CompareOrdinal(each.Key, jumpedTo) <= 0)
                 {
-                    (maySkip, repeats) = (false, fetched);
+                    (mayJump, repeatsLeft) = (false, fetched);
                 }
 
-                var isWanted = repeats == 0 && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
-                repeats = each.Key == skippedFrom ? 0 : Math.Max(0, repeats - 1);
+                var isWanted = repeatsLeft == 0 && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
+                repeatsLeft = each.Key == jumpedFrom ? 0 : Math.Max(0, repeatsLeft - 1);
                 fetched++;
                 if (isWanted && Parse(each.Key, each.Size) is { } file)
                 {
@@ -64,7 +81,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             request.StartAfter = null;
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
             if (
-                maySkip
+                mayJump
                 && request.ContinuationToken is not null
                 && objects is [.., var last]
                 && IsSkipped(last.Key)
@@ -72,13 +89,13 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             )
             {
                 // The page ends among one node's old files, so the next begins with its recent ones.
-                request.StartAfter = skippedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
+                request.StartAfter = jumpedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
                 request.ContinuationToken = null;
-                skippedFrom = last.Key;
+                jumpedFrom = last.Key;
             }
         } while ((request.ContinuationToken ?? request.StartAfter) is not null);
 
-        start?.HasSkipped = maySkip && skippedTo.Length > 0;
+        start?.HasSkipped = mayJump && jumpedTo.Length > 0;
 
         bool IsSkipped(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }

@@ -18,6 +18,8 @@ namespace RaftCluster.Node.Core.Backups.S3;
 internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : Stream
 {
     private const int MaxPartBytes = 1 << 30;
+    private const int PartsForEstimate = 5000;
+    private const int PartsPerDoubling = 1000;
 
     private readonly MemoryStream _buffer = new();
     private readonly List<PartETag> _parts = [];
@@ -52,8 +54,8 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     /// <param name="earlierParts">How many parts come before this one.</param>
     public static int PartBytes(long expectedBytes, int earlierParts)
     {
-        var first = Math.Max(S3Connection.PartBytes, (expectedBytes / 5000) + 1);
-        var doublings = Math.Max(0, (earlierParts / 1000) - 4);
+        var first = Math.Max(S3Connection.PartBytes, (expectedBytes / PartsForEstimate) + 1);
+        var doublings = Math.Max(0, (earlierParts / PartsPerDoubling) - (PartsForEstimate / PartsPerDoubling) + 1);
         return (int)Math.Min(MaxPartBytes, first << doublings);
     }
 
