@@ -1,13 +1,16 @@
 namespace RaftCluster.Node.Core.Consistency;
 
-/// <summary>Identifies a history. Revisions are comparable only within one.</summary>
-/// <param name="Epoch">1, and one more for each backup restored.</param>
+/// <summary>
+/// Identifies a history: one cluster's sequence of revisions, from its creation or its last restore on. A restored
+/// cluster may give out the same revisions again for other writes, so revisions are comparable only within one history.
+/// </summary>
+/// <param name="Epoch">1 at first, and one more after each restore or recovery.</param>
 public readonly record struct History(ulong ClusterId, int Epoch)
 {
     /// <summary>
-    /// The suffix of a revision in a feed's cursor, which distinguishes this history from others. It is empty in epoch
-    /// 1, and otherwise <c>@epoch-mark</c>. The mark is the upper half of the cluster id, which each restore draws
-    /// again.
+    /// What follows the revision in a change feed's cursor, so that a cursor of another history is rejected. It is
+    /// empty in epoch 1. Later it is <c>@EPOCH-ID</c>, where ID is the upper half of the cluster id, which each restore
+    /// draws again.
     /// </summary>
     public string CursorMark =>
         Epoch == 1

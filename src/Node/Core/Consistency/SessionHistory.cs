@@ -4,18 +4,28 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
-/// Makes session tokens, and checks those of clients. A restore changes the cluster's id and epoch, and a start on an
-/// earlier copy of the disks shows in the <see cref="Timelines"/>. A cluster that is recreated with the same members
-/// has the old cluster's id, so its tokens carry a random mark instead of the epoch 1.
+/// Makes the session tokens that responses carry, and checks those that clients send back. A token says which revision
+/// its client has seen. It must be rejected if that revision is of another history, in which the same number meant
+/// other writes.
 /// </summary>
 /// <param name="cluster">The cluster's id and epoch.</param>
 /// <param name="consensus">Provides the random number that the cluster drew.</param>
 /// <param name="store">Provides the timelines.</param>
 /// <param name="logger">Where it logs clients of another history.</param>
 /// <remarks>
-/// The mark is 30 bits of the origin, the random number that the cluster drew at its creation. For example, cluster A
-/// is wiped and restarted as B. A client of A sends a token with the right cluster id but with A's mark, so B rejects
-/// it.
+/// A cluster gets another history in three ways, and each shows in another part of the token:
+/// <para>
+/// 1. It is restored or recovered. That changes the cluster id and the epoch.
+/// </para>
+/// <para>
+/// 2. It is wiped, and created again with the same members. It then has the same cluster id and the epoch 1, but it
+/// draws a new random number, its origin. So tokens carry 30 bits of the origin, the mark, in place of the epoch 1.
+/// </para>
+/// <para>
+/// 3. It is started on an earlier copy of its disks. A timeline is the revisions that one leader made in one term,
+/// under a random id. A position is a revision with the id of its timeline. If the cluster has that revision in another
+/// timeline, or has not reached it, the position is lost.
+/// </para>
 /// </remarks>
 internal sealed partial class SessionHistory(
     History cluster,
@@ -48,12 +58,13 @@ internal sealed partial class SessionHistory(
     public long LostPositionAt => Volatile.Read(ref _lostPositionAt);
 
     /// <summary>
-    /// Whether this node has applied a write of the present leader, and so can name the timeline of its later ones.
-    /// It is true for a cluster without timelines.
+    /// Whether this node knows the current leader's timeline, and so can make the token for a write that it has not
+    /// applied yet. It learns the timeline by applying that leader's first write. True if the cluster has no timelines
+    /// (the id 0).
     /// </summary>
-    public bool KnowsTimelineOfLeader => store.Timelines.Last is var last && (last.Id == 0 || IsLive(last));
+    public bool KnowsTimelineOfLeader => store.Timelines.Last is var last && (last.Id == 0 || IsOfCurrentLeader(last));
 
-    /// <summary>What this node's tokens name.</summary>
+    /// <summary>The cluster id and the epoch, or the mark in its place, that this node puts into tokens.</summary>
     public History Current => HistoryOf(consensus.SessionOrigin ?? 0);
 
     /// <summary>The token of a session that has seen a revision.</summary>
@@ -61,8 +72,13 @@ internal sealed partial class SessionHistory(
     public SessionToken At(long revision, long term = 0)
     {
         var timelines = store.Timelines;
-        var isInLast = revision > timelines.Revision && timelines.Last.Term == term;
-        return Current.At(revision) with { Timeline = isInLast ? timelines.Last.Id : timelines.At(revision).Timeline };
+
+        // A revision that this node has not applied yet is in the newest timeline if the same leader has made both.
+        var isInNewestTimeline = revision > timelines.Revision && timelines.Last.Term == term;
+        return Current.At(revision) with
+        {
+            Timeline = isInNewestTimeline ? timelines.Last.Id : timelines.At(revision).Timeline,
+        };
     }
 
     /// <summary>Checks a client's token.</summary>
@@ -76,6 +92,8 @@ internal sealed partial class SessionHistory(
     /// <returns>The error, as text to follow the field's name; null when it may belong to this history.</returns>
     public string? Check(TimelinePosition position, bool isCaughtUp)
     {
+        // Forgotten: the position is older than all timelines that the store lists. Ahead: it is beyond this node's
+        // revision, which proves a loss only if the node has caught up.
         switch (store.Timelines.Judge(position))
         {
             case PositionVerdict.Forgotten:
@@ -96,15 +114,16 @@ internal sealed partial class SessionHistory(
     }
 
     /// <summary>
-    /// Whether this node must catch up before it can tell if a position is lost. A follower that only lags behind the
-    /// position's own leader need not, because no leader outlasts a restart.
+    /// Whether this node must catch up before it can tell if a position is lost. A follower need not if the position is
+    /// in the current leader's timeline. That leader has not restarted since, so it still has the revision, and the
+    /// follower merely lags.
     /// </summary>
     public bool IsUndecided(TimelinePosition position)
     {
         var timelines = store.Timelines;
         var isOfLeader =
             position.Timeline == timelines.Last.Id
-            && IsLive(timelines.Last)
+            && IsOfCurrentLeader(timelines.Last)
             && consensus.Leadership.Role != Role.Leader;
         return !isOfLeader && timelines.Judge(position) != PositionVerdict.Belongs;
     }
@@ -118,7 +137,7 @@ internal sealed partial class SessionHistory(
         }
     }
 
-    private bool IsLive(Timeline timeline) =>
+    private bool IsOfCurrentLeader(Timeline timeline) =>
         consensus.Leadership is { Leader: not null } leadership && leadership.Term == timeline.Term;
 
     private string? CheckCluster(SessionToken token)

@@ -12,22 +12,33 @@ namespace RaftCluster.Node.Core.Consistency;
 /// format:u8 (1 or 2), cluster id:u64, epoch:u32, revision:i64, parts, check:48 bits
 /// part = kind:u8, by kind: 1 timeline:u64; 2 lineage:u64, site id:u64, revision:i64, time:i64
 /// </code>
-/// all big-endian; the check is the upper part of XxHash3 over what stands before it. It notices damage, not malice.
-/// Our clients tell two histories apart by the first 12 or 17 characters, so anything new must be a part.
+/// all big-endian. The check is the upper part of XxHash3 over all earlier bytes. It detects damage, not forgery.
+/// The parts are optional, so a token has one of three lengths: without parts, with the timeline, or with both parts.
+/// Our clients compare the first 12 or 17 characters to tell two histories apart, so a new field must be a new part.
 /// </summary>
 /// <param name="ClusterId">The cluster whose history is meant.</param>
 /// <param name="Epoch">
 /// Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.
 /// </param>
 /// <param name="Revision">The last revision that was seen; 0 for none.</param>
-/// <param name="Timeline">The timeline of that revision; 0 if the token names none.</param>
+/// <param name="Timeline">
+/// The random id of the leader's term in which that revision was made; 0 if the token names none. It shows whether the
+/// cluster has since lost the revision, by starting on an old copy of its disks.
+/// </param>
 public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision, ulong Timeline = 0)
 {
     private const byte Format = 1;
     private const byte FormatOfRestarts = 2;
+
+    // The kinds of parts.
     private const byte TimelinePart = 1;
     private const byte SitePart = 2;
-    private const int PartsOffset = 1 + 8 + 4 + 8;
+
+    // Offsets and lengths in the decoded bytes.
+    private const int ClusterIdOffset = 1;
+    private const int EpochOffset = ClusterIdOffset + sizeof(ulong);
+    private const int RevisionOffset = EpochOffset + sizeof(int);
+    private const int PartsOffset = RevisionOffset + sizeof(long);
     private const int TimelinePartLength = 1 + 8;
     private const int ChecksumLength = 6;
     private const int SitePartOffset = PartsOffset + TimelinePartLength;
@@ -42,7 +53,10 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     /// </summary>
     public const int SiteTextLength = MaxLength / 3 * 4;
 
-    /// <summary>What other sites wait for; the default if the cluster is no site.</summary>
+    /// <summary>
+    /// The session's position at this site, if the cluster shares tables with others. When the session moves to another
+    /// site, that one waits until it has replicated up to here. Otherwise it is the default, whose <c>Lineage</c> is 0.
+    /// </summary>
     public SitePosition Site { get; init; }
 
     /// <summary>The history that the token belongs to.</summary>
@@ -76,19 +90,28 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         var content = bytes[..(length - ChecksumLength)];
         Span<byte> check = stackalloc byte[8];
         XxHash3.Hash(content, check);
-        var epoch = BinaryPrimitives.ReadInt32BigEndian(bytes[9..]);
-        var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[13..]);
+        var epoch = BinaryPrimitives.ReadInt32BigEndian(bytes[EpochOffset..]);
+        var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[RevisionOffset..]);
         var parts = content[PartsOffset..];
         var timeline = parts is [TimelinePart, .. var id] ? BinaryPrimitives.ReadUInt64BigEndian(id) : 0;
+
+        // The site's part follows the timeline's kind and its 8 bytes.
         var site = parts is [TimelinePart, _, _, _, _, _, _, _, _, SitePart, .. var fields]
             ? ReadSite(fields)
             : default;
-        var isWhole = check[..ChecksumLength].SequenceEqual(bytes[content.Length..length]);
-        var read = new SessionToken(BinaryPrimitives.ReadUInt64BigEndian(bytes[1..]), epoch, revision, timeline)
+        var isChecksumValid = check[..ChecksumLength].SequenceEqual(bytes[content.Length..length]);
+        var read = new SessionToken(
+            BinaryPrimitives.ReadUInt64BigEndian(bytes[ClusterIdOffset..]),
+            epoch,
+            revision,
+            timeline
+        )
         {
             Site = site,
         };
-        if (!isWhole || epoch < 1 || revision < 0 || read.Length != length)
+
+        // The lengths differ if the text has a part that was not recognised above.
+        if (!isChecksumValid || epoch < 1 || revision < 0 || read.Length != length)
         {
             return false;
         }
@@ -100,8 +123,9 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     public override string ToString() => ToText(Format);
 
     /// <summary>
-    /// The same token with other first characters. A client gives up its own token for one with a lower revision only
-    /// if those differ, and a rollback changes neither the cluster id nor the epoch.
+    /// The token for a client whose own was rejected. It differs only in its format byte, and so in its first
+    /// characters. A client replaces its token by one with a lower revision only if those characters differ. After a
+    /// start on old copies of the disks they otherwise would not, because the cluster id and the epoch stay.
     /// </summary>
     public string ToRestartString() => ToText(FormatOfRestarts);
 
@@ -117,9 +141,9 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     {
         Span<byte> bytes = stackalloc byte[Length];
         bytes[0] = format;
-        BinaryPrimitives.WriteUInt64BigEndian(bytes[1..], ClusterId);
-        BinaryPrimitives.WriteInt32BigEndian(bytes[9..], Epoch);
-        BinaryPrimitives.WriteInt64BigEndian(bytes[13..], Revision);
+        BinaryPrimitives.WriteUInt64BigEndian(bytes[ClusterIdOffset..], ClusterId);
+        BinaryPrimitives.WriteInt32BigEndian(bytes[EpochOffset..], Epoch);
+        BinaryPrimitives.WriteInt64BigEndian(bytes[RevisionOffset..], Revision);
         if (Timeline != 0 || Site.Lineage != 0)
         {
             bytes[PartsOffset] = TimelinePart;

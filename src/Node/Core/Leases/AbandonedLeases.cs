@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
 /// Ends the leases of lock requests whose clients have gone. Each end rewrites the lock's row with all its waiters, so
-/// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one.
+/// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one. Each holder and waiter
+/// of a lock has a lease, and ending that lease removes it from the lock. <see cref="LockVisits"/> calls this.
 /// </summary>
 /// <param name="consensus">Proposes the ends.</param>
 internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)

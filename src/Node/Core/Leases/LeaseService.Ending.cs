@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Core.Leases;
 /// <content>
 /// Proposes the end of expired leases. They normally end in batches. A batch that the disk has no space for is halved,
 /// and a single lease that still does not fit is postponed: a second loop removes its rows in steps. A
-/// <see cref="Tenure"/> holds the lease state for one Raft term in which this node leads.
+/// <see cref="Tenure"/> holds the lease state for one Raft term in which this node leads, and <c>_gate</c> guards it.
+/// <c>Budget</c> is the memory for the keys that one entry removes, and <c>Pause</c> the delay before a retry.
 /// </content>
 public sealed partial class LeaseService
 {

@@ -30,7 +30,8 @@ internal sealed record Column(
     public byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(Name);
 
     /// <summary>
-    /// Whether readers see a stored value. One that a dropped column of this name has left may not fit this column.
+    /// Whether readers see a stored JSON value in this column. They don't if a dropped column of the same name has left
+    /// it, and it has the wrong type or is a forbidden null. Only <c>null</c> starts with an n.
     /// </summary>
     public bool Shows(ReadOnlySpan<byte> json) => json[0] == 'n' ? Nullable : Type.Holds(json);
 

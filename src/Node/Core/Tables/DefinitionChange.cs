@@ -5,12 +5,17 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Validates the change of a table's definition. A change is accepted only if each row can be presented under the new
-/// definition.
+/// Validates the change of a table's definition, on the leader, before it is proposed. A change is accepted only if
+/// every existing row can be presented under the new definition. Most changes can be decided from the two definitions
+/// alone. For the others, this returns a <see cref="ColumnCheck"/>, which the caller runs on the rows. A method that
+/// returns a <see cref="ValidationError"/> returns null on success.
 /// </summary>
 internal static class DefinitionChange
 {
-    /// <summary>Gives the columns that omit their format the one that they have, because older clients omit it.</summary>
+    /// <summary>
+    /// Lets a column keep its format (a refinement of its type, such as a time for a string) if the request omits that.
+    /// Older clients know no formats, and would otherwise remove them.
+    /// </summary>
     public static ValidationError? KeepFormats(TableDefinition before, ref TableDefinition requested)
     {
         foreach (var (at, column) in (requested.IsFree ? [] : requested.Columns).Index())
@@ -31,7 +36,10 @@ internal static class DefinitionChange
         return null;
     }
 
-    /// <summary>Validates a change for rows that can't be checked, and computes the definition to store.</summary>
+    /// <summary>
+    /// Validates a change, and computes the definition to store, for a caller that can't check the rows. A change that
+    /// depends on the rows is rejected.
+    /// </summary>
     public static ValidationError? Decide(
         TableDefinition before,
         TableDefinition requested,
@@ -44,7 +52,7 @@ internal static class DefinitionChange
     /// <param name="after">
     /// The definition to store: the requested one, plus the values that older rows show in the columns they lack.
     /// </param>
-    /// <param name="checks">The changes that depend on the rows.</param>
+    /// <param name="checks">The changes of columns that are possible only if every row fits them.</param>
     /// <returns>Why the change is not possible; null if it may be.</returns>
     public static ValidationError? Decide(
         TableDefinition before,
@@ -114,7 +122,10 @@ internal static class DefinitionChange
         return null;
     }
 
-    /// <summary>The further checks that convert what a dropped column has left for a new one with a format.</summary>
+    /// <summary>
+    /// Further checks, for the new columns that have a format and no check yet. Rows may still have values from a
+    /// dropped column of the same name, which must be converted to that format.
+    /// </summary>
     public static IEnumerable<ColumnCheck> Conversions(
         TableDefinition before,
         TableDefinition after,

@@ -3,10 +3,13 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// The notices in a response about settings that a requested definition omits. Releases differ in what an omission
-/// means, so the node reports each case in which a caller may have expected something else.
+/// What the response to a table's definition says about the settings that the request has omitted. For example, a
+/// request without <c>sites</c> usually leaves a shared table shared. Releases differ in what an omission means, so the
+/// node reports each case in which the caller may have expected something else.
 /// </summary>
-/// <param name="Kept">The members that the table keeps although the request does not have them.</param>
+/// <param name="Kept">
+/// The JSON members, such as <c>sites</c>, that the table keeps although the request omits them.
+/// </param>
 /// <param name="Warnings">Sentences for people.</param>
 internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArray<string> Warnings)
 {

@@ -29,6 +29,7 @@ internal sealed class Definitions
     private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
 
+    // The table whose writes are held; null for none.
     private volatile string? _held;
 
     /// <summary>The bytes of all cached tables, including dropped ones. Guarded by the lock.</summary>
@@ -72,10 +73,16 @@ internal sealed class Definitions
         return table is not null && name == _held ? table with { IsHeld = true } : table;
     }
 
-    /// <summary>Admits one check of a table's rows at a time. Two would keep starting each other over.</summary>
+    /// <summary>
+    /// Some changes of a definition first check all of the table's rows. This admits one such check at a time, because
+    /// two would keep making each other start again.
+    /// </summary>
     public FairQueue<string> RowChecks { get; } = new(capacity: 1);
 
-    /// <summary>Names the table that has <see cref="Table.IsHeld"/> on this node; null for none.</summary>
+    /// <summary>
+    /// Holds back the writes to a table, during the last pass of a check of its rows; null releases them. Meanwhile
+    /// <see cref="Find"/> returns that table with <see cref="Table.IsHeld"/>.
+    /// </summary>
     public void Hold(string? name) => _held = name;
 
     /// <summary>Finds a table with its complete definition, including the quota of <c>kv</c>.</summary>

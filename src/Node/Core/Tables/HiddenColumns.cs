@@ -4,8 +4,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Warns that rows keep the values of a dropped column, and show them when it is added again. Programs rely on that:
-/// an older version of a service drops a newer column each time it defines its table.
+/// Creates the warnings for a definition that drops a column, or adds a dropped one again. Dropping only hides a
+/// column: the rows keep its values, and show them when it is added again. That is intended, because an older version
+/// of a service drops the newer columns each time it defines its table.
 /// </summary>
 internal static class HiddenColumns
 {

@@ -18,9 +18,14 @@ internal sealed record RequestedDefinition(
     ImmutableArray<string> Warnings
 )
 {
-    public static RequestedDefinition None { get; } = new(TableDefinition.Free, false, false, Warnings: []);
+    /// <summary>The placeholder that the methods below return with an error.</summary>
+    public static RequestedDefinition None { get; } =
+        new(TableDefinition.Free, HasSites: false, HasTtl: false, Warnings: []);
 
-    /// <summary>Reads one column, as if the caller had read the definition and sent it back with that column.</summary>
+    /// <summary>
+    /// Reads a request that adds, changes or drops one column. It edits the JSON of the stored definition, and then
+    /// validates that as if the caller had sent all of it.
+    /// </summary>
     /// <param name="column">The column, whose name is optional; null to drop it.</param>
     public static ValidationError? ReadColumn(
         string table,
@@ -42,6 +47,7 @@ internal sealed record RequestedDefinition(
             return fault;
         }
 
+        // Replace the column at its position, or append it if it is new.
         var definition = JsonNode.Parse(DefinitionWriter.ForCaller(stored), documentOptions: StrictJson.Options)!;
         var columns = (definition["columns"] ??= new JsonArray()).AsArray();
         var at = stored.IndexOf(name) is >= 0 and var found ? found : columns.Count;
@@ -56,10 +62,12 @@ internal sealed record RequestedDefinition(
             columns[at]!["name"] = name;
         }
 
-        // The column is two levels deeper than in the request.
+        // Check the JSON again: the column is now nested two levels deeper than in the request, and may be too deep.
         var text = JsonText.Write(json => definition.WriteTo(json));
         using var whole = StrictJson.Check(text) is null ? JsonDocument.Parse(text, StrictJson.Options) : null;
         var error = whole is null ? StrictJson.Check(text) : Read(table, whole.RootElement, stored, out requested);
+
+        // The caller has sent only the column, so an error in columns[2].type is reported as one in type.
         var path = $"{JsonPaths.Item("columns", at)}.";
         return error?.Path.StartsWith(path, StringComparison.Ordinal) == true
             ? error with

@@ -4,9 +4,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Tables;
 
-/// <summary>A set of column filters, all of which a row must pass.</summary>
+/// <summary>
+/// The filters of a read, such as <c>age:gt:30</c>, all of which a row must pass. A scan tests every row, so they work
+/// on the row's JSON bytes, and avoid parsing where they can.
+/// </summary>
 internal sealed class RowFilter
 {
+    private const int NotFound = 0;
+
     private static readonly byte[] _null = "null"u8.ToArray();
 
     private readonly List<BoundFilter> _filters = [];
@@ -57,7 +62,7 @@ internal sealed class RowFilter
     {
         // The depth has the same margin as in the parser that accepted the row.
         var options = new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 };
-        if (SearchValue(row, name) is > 0 and var at)
+        if (SearchValue(row, name) is > NotFound and var at)
         {
             var value = new Utf8JsonReader(row[at..], options);
             value.Read();
@@ -66,7 +71,7 @@ internal sealed class RowFilter
             return (at + first)..(at + (int)value.BytesConsumed);
         }
 
-        // The first read passes the opening brace.
+        // The text search could not decide, so parse member by member. The first read passes the opening brace.
         var reader = new Utf8JsonReader(row, options);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -85,8 +90,9 @@ internal sealed class RowFilter
     }
 
     /// <summary>
-    /// Finds a member's value without parsing those before it; 0 if that can't be done. Before any escape or inner
-    /// object, a word in quotes and a colon can only be a name of the row itself.
+    /// Searches the text for <c>"name":</c>, and returns the offset of the value behind it. A match is certain to be a
+    /// member of the row itself only if no inner object and no escape precede it. Otherwise, or without a match, this
+    /// returns <see cref="NotFound"/>, and the caller must parse the row.
     /// </summary>
     private static int SearchValue(ReadOnlySpan<byte> row, ReadOnlySpan<byte> name)
     {
@@ -97,11 +103,11 @@ internal sealed class RowFilter
             from = start + name.Length;
             if (row[start - 1] == '"' && row[from..].StartsWith("\":"u8))
             {
-                return row[1..start].IndexOfAny("{\\"u8) < 0 ? from + 2 : 0;
+                return row[1..start].IndexOfAny("{\\"u8) < 0 ? from + "\":".Length : NotFound;
             }
         }
 
-        return 0;
+        return NotFound;
     }
 }
 
@@ -121,17 +127,21 @@ internal sealed record BoundFilter(
     ReadOnlyMemory<byte> Text = default
 )
 {
+    // The operand as a number; null if it is none.
     private readonly double? _number = NumberOf(Operand.Span);
 
-    // Only a row that contains this text, or has escapes, can pass. Quotes are too common to search for.
+    // A shortcut for equality with a string: a row that has no escapes can pass only if it contains this text. It is
+    // the operand without its quotes, which are too common to search for quickly. It is empty if the shortcut does not
+    // apply, as when a row may lack the column and show a default.
     private readonly ReadOnlyMemory<byte> _needle =
         Comparison == Comparison.Equal && IsPlainText(Operand.Span) && Column?.ValueInOlderRows is null
             ? Operand[1..^1]
             : default;
 
     /// <summary>
-    /// The steps of a name with dots: those within the column, or all of them in a table without columns. There a
-    /// member with the whole name comes first.
+    /// For a filter such as <c>address.city</c>, the members to descend into; otherwise empty. If <c>address</c> is a
+    /// column, that is only <c>city</c>. In a table without columns it is both, and is used only if the row has no
+    /// member with the whole name <c>address.city</c>.
     /// </summary>
     public byte[][] Path { get; init; } = [];
 
@@ -155,6 +165,7 @@ internal sealed record BoundFilter(
     private static double? NumberOf(ReadOnlySpan<byte> json) =>
         Utf8Parser.TryParse(json, out double number, out _) ? number : null;
 
+    /// <summary>The JSON that readers see at the filter's name; empty if the row has none.</summary>
     private ReadOnlySpan<byte> ValueIn(ReadOnlySpan<byte> row)
     {
         var value = row[RowFilter.Find(row, Name)];
@@ -189,10 +200,12 @@ internal sealed record BoundFilter(
 
         if (value[0] is (byte)'t' or (byte)'f' && operand[0] is (byte)'t' or (byte)'f')
         {
+            // Two booleans: f sorts before t, as false does before true.
             return value[0] - operand[0];
         }
 
-        // Rounding keeps the order, but may make different numbers equal.
+        // Rounding to doubles keeps the order, but may make different numbers equal. So equal doubles count only if
+        // their texts are equal too.
         return _number is { } right && NumberOf(value) is { } left && (left != right || value.SequenceEqual(operand))
             ? left.CompareTo(right)
             : null;

@@ -7,18 +7,24 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;
 
-/// <summary>A cluster's local metadata about a table that it shares.</summary>
+/// <summary>
+/// What a cluster stores about a table that it shares with other clusters (sites). A sharing is one period in which it
+/// does so.
+/// </summary>
 /// <param name="Edition">
 /// Increases when the definition changes. All sites adopt the definition with the highest edition.
 /// </param>
 /// <param name="Since">The last revision before the sharing.</param>
 /// <param name="Base">
-/// The origin id of the rows that existed at that revision. Each sharing generates a new one.
+/// The id of this sharing, which is new each time. The rows that existed when it began count as written by this id.
 /// </param>
-/// <param name="IsHeld">Whether this site must hear from all others before it writes the rows whose home it is.</param>
+/// <param name="IsHeld">
+/// Whether this site must catch up with all others, as after a restore, before it writes the rows whose home (only
+/// writer) it is.
+/// </param>
 internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false);
 
-/// <summary>The end of a table's sharing at this cluster.</summary>
+/// <summary>Records that this cluster has stopped sharing a table.</summary>
 /// <param name="Time">When it ended, in microseconds since 1970.</param>
 /// <param name="IsImplied">Whether a definition ended it by omitting <c>sites</c>, and none has stated them since.</param>
 internal sealed record SharingEnd(long Time, bool IsImplied);

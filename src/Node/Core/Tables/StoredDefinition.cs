@@ -46,7 +46,8 @@ internal static class StoredDefinition
 
     private static Column ReadColumn(JsonElement column)
     {
-        // Another site may run a later release. Its definition then fails the round trip in RemoteDefinitions.
+        // A definition from a site with a later release may have an unknown type. Take the nearest known one instead of
+        // failing. RemoteDefinitions then notices that writing the definition gives other JSON than it received.
         var type = ColumnKind.Nearest(
             column.GetProperty("type").GetString(),
             column.TryGetProperty("format", out var format) ? format.GetString() : null

@@ -24,14 +24,15 @@ internal sealed record Table(string Name, TableDefinition Definition, long Revis
     public bool IsBuiltIn => Revision == 0 || IsOpaque;
 
     /// <summary>
-    /// The requirement that makes a transaction fail if this definition has changed; null for a built-in table.
+    /// The requirement that makes a transaction fail if this definition has changed; null for a built-in table. While
+    /// the table is held, it names a revision that no definition has, so every write fails it.
     /// </summary>
     public TableRequirement? Requirement =>
         IsBuiltIn ? null : new TableRequirement(Name, IsHeld ? long.MaxValue : Revision);
 
     /// <summary>
-    /// Whether its definition is about to change. No write then meets <see cref="Requirement"/>, so each is prepared
-    /// again until the change is made.
+    /// Whether the leader holds back the table's writes, while it checks the last rows before a change of the
+    /// definition. Each write then fails its <see cref="Requirement"/>, and is prepared again until the hold ends.
     /// </summary>
     public bool IsHeld { get; init; }
 

@@ -20,7 +20,10 @@ internal enum TableKey
 /// <param name="W">How many disks must have a write; null for a majority.</param>
 /// <param name="R">How many replicas must respond to a read; null for a majority.</param>
 /// <param name="Sloppy">Whether fewer are enough when the others are unreachable.</param>
-/// <param name="N">The number of replicas of each row. It is stored only for a placed table.</param>
+/// <param name="N">
+/// The number of replicas of each row. It is stored only for a placed table, whose rows are each on that many members.
+/// Any other table is on all voters.
+/// </param>
 internal sealed record LeaderlessSettings(int? W = null, int? R = null, bool Sloppy = false, int? N = null)
 {
     /// <summary>The value that means all replicas, however many there are.</summary>
@@ -68,7 +71,10 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>How concurrent writes are resolved, in a table without a leader and in a shared one.</summary>
     public ConflictRule Conflicts { get; init; }
 
-    /// <inheritdoc cref="Tables.ChangedDefaults"/>
+    /// <summary>
+    /// The columns, dropped ones too, whose default has changed since they were added. If one is added again, old rows
+    /// then show the same value in it as before. See <see cref="Tables.ChangedDefaults"/>.
+    /// </summary>
     public ImmutableArray<Column> ChangedDefaults { get; init; } = [];
 
     /// <summary>The maximum number of columns.</summary>

@@ -51,6 +51,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         var column = definition.IndexOf(Column) is >= 0 and var at ? definition.Columns[at] : null;
         var type = column?.Type ?? ColumnKind.Any;
         var isNullable = column?.Nullable ?? true;
+
+        // The path has the members to descend into. A name with dots, such as address.city, may be a column itself. If
+        // it is not, its first step must be a column that can hold an object. A free table has no columns, so there all
+        // steps form the path.
         string[] path = definition.IsFree && steps.Length > 1 ? steps : [];
         if (column is null && !definition.IsFree)
         {
@@ -67,8 +71,9 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
         }
 
-        // A value without quotes also matches as a string: in a column of any type, and where eq:null could find nothing
-        // else. With other comparisons null stays null, because ne:null asks for every row that has a value.
+        // In two cases an operand that is no JSON string also matches the string with the same text. In a column of any
+        // type, eq:5 finds 5 and "5". In a string column that is not nullable, eq:null finds "null". With other
+        // comparisons null stays null there, because ne:null asks for every row that has a value.
         var canOnlyBeText = type == ColumnKind.String && !isNullable && Comparison == Comparison.Equal;
         var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
@@ -79,7 +84,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         return null;
     }
 
-    /// <summary>Keeps plain text from the parser, whose exception costs more than a look-up in an index.</summary>
+    /// <summary>
+    /// A cheap test of whether text may be JSON. Parsing plain text would throw an exception, which costs more than the
+    /// look-up in an index that the filter may need.
+    /// </summary>
     private static bool MayBeJson(ReadOnlySpan<byte> text)
     {
         text = text.Trim(" \t\r\n"u8);
@@ -109,7 +117,8 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return type.Check(json.RootElement);
         }
 
-        // Anything else, such as Ann without quotes, can only be a string. In a URL, an offset's + arrives as a space.
+        // Anything else, such as Ann without quotes, can only be a string. In a URL, the + of a time's offset arrives
+        // as a space, so "10:00:00 02:00" is turned back into "10:00:00+02:00".
         var text = type == ColumnKind.Time && Text is [.., ' ', _, _, ':', _, _] ? $"{Text[..^6]}+{Text[^5..]}" : Text;
         var wrong = type.Format?.Convert(text, out text);
         operand = Quote(text);

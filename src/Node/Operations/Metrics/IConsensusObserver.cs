@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Operations.Metrics;
 
-/// <summary>Receives the durations that consensus measures, to publish them under other names.</summary>
+/// <summary>
+/// Lets a feature publish the durations that consensus measures under its own metric names, as the etcd feature does
+/// for etcd's dashboards. <see cref="NodeMetrics"/> calls it for each measurement.
+/// </summary>
 internal interface IConsensusObserver
 {
     /// <summary>The log was synced.</summary>

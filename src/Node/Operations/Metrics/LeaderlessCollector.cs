@@ -40,8 +40,8 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         writer.Count(ReplicationSeries.LeaderlessRequests, measures.TooFew.Count, "too-few-copies");
         writer.Count(ReplicationSeries.LeaderlessRequests, measures.Unknown.Count, "unknown");
         writer.Count(ReplicationSeries.LeaderlessRequests, measures.Rejected.Count, "refused");
-        var (held, moving, degraded) = node?.Placement.Count() ?? default;
-        writer.Set(ReplicationSeries.PlacementPartitions, held);
+        var (owned, moving, degraded) = node?.Placement.Count() ?? default;
+        writer.Set(ReplicationSeries.PlacementPartitions, owned);
         writer.Set(ReplicationSeries.PlacementMoving, moving);
         writer.Set(ReplicationSeries.PlacementDegraded, degraded);
         writer.Set(ReplicationSeries.PlacementHintedRows, node?.HintedRows.RemainingPartitions ?? 0);

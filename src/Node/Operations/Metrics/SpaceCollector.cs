@@ -10,6 +10,8 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
         var disk = space.Current;
         writer.Set(StorageSeries.DiskSize, disk.Total);
         writer.Set(StorageSeries.DiskFree, disk.Free);
+
+        // The reserve is to stay free. Rewriting the store's files needs the working space on top of that.
         writer.Set(StorageSeries.DiskReserve, disk.Reserve);
         writer.Set(StorageSeries.DiskWorking, disk.Working);
         writer.Set(StorageSeries.DiskLow, disk.IsLow);

@@ -2,7 +2,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Operations.Retention;
 
-/// <summary>Computes how far history may be compacted, and builds the transaction that does it.</summary>
+/// <summary>
+/// Computes how far the history of rows may be compacted, and builds the transaction that does it. A compaction sets
+/// the floor: the oldest revision that stays readable.
+/// </summary>
 internal static class Compaction
 {
     /// <summary>
@@ -22,7 +25,8 @@ internal static class Compaction
     /// </summary>
     /// <param name="revision">The oldest revision that stays readable, at least 1.</param>
     /// <param name="raises">
-    /// Whether the current revision is raised to <paramref name="revision"/> if it is lower.
+    /// Whether the current revision jumps to <paramref name="revision"/> if it is lower. A restore uses this to
+    /// continue above all revisions of the old cluster.
     /// </param>
     public static Transaction Of(long revision, bool raises = false) =>
         Transaction.Of(new Operation.Compact(revision, raises));

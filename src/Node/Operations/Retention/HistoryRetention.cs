@@ -68,7 +68,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly Func<DiskSpace>? _readSpace;
     private readonly DiskBudget _budget;
 
-    // The floor up to which old versions were removed.
+    // The floor up to which old versions were removed; -1 before the first complete sweep.
     private long _sweptFloor = -1;
 
     // The revision and the floor at the last complete attempt to reclaim space; default if one is needed in any case.

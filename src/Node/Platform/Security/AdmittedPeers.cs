@@ -4,13 +4,14 @@ using System.Security.Cryptography.X509Certificates;
 namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>
-/// The open connections whose other end was accepted as a node. TLS checks a certificate only in the handshake, so
-/// without this a stolen key would keep its connections after its CA is taken out. Thread-safe.
+/// Tracks the open TLS connections whose other end was accepted as a node, so that <see cref="CertificateWatch"/> can
+/// close them when their CA is removed from <c>--tls-ca</c>. TLS checks a certificate only in the handshake, so the
+/// holder of a stolen key would otherwise keep its connections. Thread-safe.
 /// </summary>
 internal sealed class AdmittedPeers
 {
-    // Each connection, with the CAs against which it was last checked. The files may change during a handshake, so a
-    // new connection has none.
+    // Each connection, with the CAs against which it was last checked. A new connection has null, and so is checked
+    // once in any case, because the CAs may have changed during its handshake.
     private readonly ConcurrentDictionary<Peer, CertificateSet?> _peers = new();
 
     /// <summary>Records a connection during its handshake.</summary>
@@ -21,7 +22,8 @@ internal sealed class AdmittedPeers
     /// <param name="close">Ends it.</param>
     public void Add(CertificateSet set, X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
     {
-        // The handshake's certificates do not outlive it. A node that calls the HTTP port sends no intermediate ones.
+        // Copy the certificates, because they are disposed after the handshake. Add this node's own intermediate
+        // certificates, because a node that calls the HTTP port sends none.
         IEnumerable<X509Certificate2> intermediates = sent?.ChainPolicy.ExtraStore ?? [];
         byte[][] copies = [.. intermediates.Concat(set.Context.IntermediateCertificates).Select(each => each.RawData)];
         _peers[new Peer(presented.GetRawCertData(), copies, isOpen, close)] = null;
@@ -45,7 +47,8 @@ internal sealed class AdmittedPeers
                 var errors = CertificateSet.StatusOf(certificate, set.Authorities, intermediates);
                 _peers[peer] = set;
 
-                // An expiry withdraws no trust. Closing would stop a cluster while its certificates are being renewed.
+                // A certificate that has only expired keeps its connection. Closing it would stop a cluster whose
+                // certificates are renewed too late.
                 if (Array.Exists(errors, error => error.Status != X509ChainStatusFlags.NotTimeValid))
                 {
                     peer.Close();

@@ -3,9 +3,14 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftCluster.Node.Platform.Security;
 
-/// <summary>What an operator must know of a node's certificate and the CAs above it.</summary>
-/// <param name="NotAfter">The earliest end in the chain, in UTC. From then on other nodes reject the node.</param>
-/// <param name="FirstToExpire">The subject of the certificate with that end.</param>
+/// <summary>
+/// A summary of the chain from a node's certificate to its CA, for the status, the metrics and the warning of an
+/// expiry.
+/// </summary>
+/// <param name="NotAfter">
+/// When the first certificate of the chain expires, in UTC. From then on other nodes reject this node.
+/// </param>
+/// <param name="FirstToExpire">The subject of that certificate.</param>
 /// <param name="Authority">The fingerprint of the trusted CA that it leads to; null if it leads to none.</param>
 /// <param name="TrustedAuthorities">The fingerprints of all trusted CAs.</param>
 internal sealed record CertificateChain(
@@ -26,7 +31,10 @@ internal sealed record CertificateChain(
         return new(first.NotAfter.ToUniversalTime(), first.Subject, trusted.Contains(top) ? top : null, trusted);
     }
 
-    /// <summary>Two CAs may have one subject, and a renewed CA keeps its key. So the key identifies a CA.</summary>
+    /// <summary>
+    /// The SHA-256 of a CA's public key. The key identifies a CA best: two CAs may have the same subject, and a renewed
+    /// CA has a new certificate but the same key.
+    /// </summary>
     private static string FingerprintOf(X509Certificate2 authority) =>
         Convert.ToHexStringLower(SHA256.HashData(authority.PublicKey.ExportSubjectPublicKeyInfo()));
 }

@@ -1,13 +1,17 @@
 namespace RaftCluster.Node.Platform.Security;
 
 /// <summary>
-/// The background task that closes the connections of nodes whose CA is taken out, and warns of an expiry.
+/// The background task that checks the TLS files every second. It closes the connections of nodes whose CA was removed
+/// from <c>--tls-ca</c>, and warns before this node's certificate, or one of its CAs, expires.
 /// </summary>
 internal sealed partial class CertificateWatch : IAsyncDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>From this long before an expiry, the node warns once a day. The alert has the same time.</summary>
+    /// <summary>
+    /// From this long before an expiry, the node warns once a day. The Prometheus alert in <c>deploy</c> has the same
+    /// threshold.
+    /// </summary>
     private static readonly TimeSpan _expiresSoon = TimeSpan.FromDays(14);
 
     private readonly CancellationTokenSource _stopping = new();

@@ -27,7 +27,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private readonly PlaintextCallers? _plaintextCallers;
     private readonly ILogger _log;
     private readonly TimeProvider _time;
+
+    // The open connections of other nodes, which are closed if their CA is no longer trusted.
     private readonly AdmittedPeers _admitted = new();
+
+    // The rejections that were logged already. It is used as a set.
     private readonly ConcurrentDictionary<string, bool> _loggedErrors = [];
     private Member? _self;
 
@@ -105,12 +109,14 @@ internal sealed partial class NodeCertificates : IPeerProtection
             _plaintextCallers
         )
         {
-            // A client's certificate is checked for each request. Any other has passed only as a node's.
+            // If a client certificate is required and this is none, it has passed as a node's. Track its connection, so
+            // that it is closed when that CA is removed. A client needs no tracking, because its certificate is checked
+            // again for each request.
             OnAccepted = (connection, presented, chain) =>
             {
                 if (Clients is { IsRequired: true } && Clients.Identify(presented, chain).Error is not null)
                 {
-                    Admit(connection, presented, chain);
+                    TrackNodeConnection(connection, presented, chain);
                 }
             },
         };
@@ -134,7 +140,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
             _plaintextCallers
         )
         {
-            OnAccepted = Admit,
+            OnAccepted = TrackNodeConnection,
         };
 
     /// <summary>Starts to watch the files and the open connections, until the result is disposed.</summary>
@@ -163,7 +169,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         new()
         {
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                // A false would hide the reason, such as an expiry.
+                // Throw instead of returning false, so that the caller learns the reason, such as an expiry.
                 _files.Current.Validate(presented, chain)
                     is { } error
                     ? throw new AuthenticationException(error)
@@ -230,7 +236,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     + (known is null ? "" : $" or {known.Url.Host}"),
         };
 
-    private void Admit(ConnectionContext connection, X509Certificate2 presented, X509Chain? sent)
+    private void TrackNodeConnection(ConnectionContext connection, X509Certificate2 presented, X509Chain? sent)
     {
         var closed = connection.ConnectionClosed;
         _admitted.Add(_files.Current, presented, sent, () => !closed.IsCancellationRequested, connection.Abort);

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftCluster.Node.Platform.Security;
 
-/// <summary>The TLS settings of a port.</summary>
+/// <summary>
+/// The TLS settings of the node's HTTP port or peer port. <see cref="NodeCertificates"/> creates them, and the listener
+/// calls <see cref="TlsFor"/> for each new connection.
+/// </summary>
 /// <param name="Tls">
 /// Creates the options for each handshake: the certificate to present, and what to require of the client.
 /// </param>

@@ -36,7 +36,7 @@ internal sealed class LogChecker
     private TermIndex? _terms;
 
     // Whether damage was found in the current segment, so that a gap before the next one is no new finding.
-    private bool _isInterrupted;
+    private bool _hasDamageInSegment;
 
     /// <summary>The lowest index seen; 0 if the log is empty.</summary>
     public long FirstIndex { get; private set; }
@@ -83,7 +83,7 @@ internal sealed class LogChecker
                     yield return new LogStep(written, written.Entry.Index, Replaces: Append(written));
                     break;
                 case LogFinding.Damaged:
-                    _isInterrupted = true;
+                    _hasDamageInSegment = true;
                     yield return new LogStep(finding, Index: LastIndex + 1);
                     break;
                 default:
@@ -97,7 +97,7 @@ internal sealed class LogChecker
     // segment, after damage, and after a reset of the log.
     private string? FindSegmentGap(LogFinding.SegmentBegins begins) =>
         _terms is null
-        || _isInterrupted
+        || _hasDamageInSegment
         || begins.IsReset
         || (begins.BaseIndex == LastIndex && begins.BaseTerm == LastTerm)
             ? null
@@ -112,7 +112,7 @@ internal sealed class LogChecker
             Restart(begins.BaseIndex, begins.BaseTerm);
         }
 
-        _isInterrupted = false;
+        _hasDamageInSegment = false;
     }
 
     // The error if a record can't follow the log so far; otherwise null. A record may replace entries, but it may leave

@@ -5,12 +5,21 @@ using RaftCluster.Node.Core.Backups.Archive;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Chooses the files of an archive that lead to a target, and has them read. If one is unusable, it starts again with
-/// another node's files or an older full backup. Those reach the same target, so a restore never ends early.
+/// Runs a restore or a verification on an archive (a folder or bucket of scheduled backups). It plans which files lead
+/// to the target revision or time, and passes them to the caller. If one turns out to be unusable, it plans again
+/// without it, using another node's files or an older full backup. Those must reach the same target, so a restore never
+/// silently ends early.
 /// </summary>
-/// <param name="history">The files.</param>
+/// <remarks>
+/// For example, the nodes A and B both archive, and one of A's segments (the small files between backups) is damaged.
+/// The first attempt fails at that file, and the second uses B's segments. A file's <c>Prefix</c> identifies its node.
+/// </remarks>
+/// <param name="history">The listed files of one cluster and epoch. They may be only the recent ones.</param>
 /// <param name="target">Where they must lead.</param>
-/// <param name="avoidsDamage">Whether to do so after damage, and not only for rows that are too new.</param>
+/// <param name="avoidsDamage">
+/// Whether to plan again after a damaged or unreadable file. If false, that happens only for a backup whose rows of
+/// tables without a leader are newer than the target.
+/// </param>
 /// <param name="inputOf">Gives the way to read a file.</param>
 /// <param name="warn">Gets a line for each unusable file.</param>
 internal sealed class ArchiveReading(
@@ -21,9 +30,13 @@ internal sealed class ArchiveReading(
     Action<string> warn
 )
 {
-    /// <summary>After so many attempts in a row that could read no file, the fault is taken for the store's.</summary>
+    /// <summary>
+    /// After this many attempts in a row that could not read a single file, the folder or bucket itself is assumed to
+    /// be failing.
+    /// </summary>
     private const int MaxFruitlessAttempts = 8;
 
+    // The addresses of the unusable files, and the prefixes of the nodes that wrote them.
     private readonly HashSet<string> _unusable = [];
     private readonly HashSet<string> _nodesWithUnusable = [];
 
@@ -32,12 +45,15 @@ internal sealed class ArchiveReading(
 
     /// <summary>Calls <paramref name="run"/> until it succeeds, or throws its last failure.</summary>
     /// <param name="run">Reads the files.</param>
-    /// <param name="listAll">Lists the older files too; null if the history has them already.</param>
+    /// <param name="listAll">
+    /// Lists the older files too; null if the history has them already. It is called at most once, when the recent
+    /// files are not enough.
+    /// </param>
     public async Task<int> RunAsync(Func<BackupChain, Task<int>> run, Func<Task<ArchivedHistory>>? listAll)
     {
         var files = history;
 
-        // "The newest" must stay the newest of all files, also of those that are left out.
+        // The default target means the newest revision. Fix it now, or leaving out a file could lower it.
         var fixedTarget = target == default ? new RestoreTarget(history.Files[^1].Revision) : target;
         for (var fruitless = 0; ; )
         {
@@ -77,8 +93,9 @@ internal sealed class ArchiveReading(
     }
 
     /// <summary>
-    /// The file that has caused a failure; null if it is the target's disk or a missing key. Every error of a store or
-    /// a reader has the file's address, and one about two files is blamed on the later.
+    /// The file to leave out after a failure; null if that would not help, as when a key is missing or the local disk
+    /// fails. It is found by its address in the message, which every error of a store or a reader has. If the message
+    /// names two files, the later one is blamed.
     /// </summary>
     private ArchivedFile? FileAtFault(Exception failure) =>
         failure is not AgeNoKeyException
@@ -94,8 +111,9 @@ internal sealed class ArchiveReading(
         _nodesWithUnusable.Contains(file.Prefix) && _unusable.Contains(file.Address);
 
     /// <summary>
-    /// One unusable file often has many like it, and each would cost a new start. So the segments of its node are
-    /// avoided altogether, if the others are enough.
+    /// The files for the next attempt; null if the usable ones don't reach the target. If one file of a node is
+    /// unusable, many often are, and each would cost an attempt. So this first tries without all segments of such
+    /// nodes, and then without only the files that are known to be unusable.
     /// </summary>
     private ArchivedHistory? OtherFilesThatReach(RestoreTarget end)
     {
@@ -129,6 +147,7 @@ internal sealed class ArchiveReading(
             );
     }
 
+    /// <summary>The way to read a file, wrapped so that opening it is recorded for <see cref="FileAtFault"/>.</summary>
     private BackupInput InputOf(ArchivedFile file)
     {
         var input = inputOf(file);

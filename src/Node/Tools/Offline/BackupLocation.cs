@@ -12,11 +12,15 @@ namespace RaftCluster.Node.Tools.Offline;
 /// The backups that an offline command was given: files in their order, or an archive in a folder or a bucket, from
 /// which the command chooses the files itself.
 /// </summary>
+/// <remarks>
+/// An archive groups its files by history: one epoch of one cluster. A restore reads only one, so <c>--history</c> must
+/// choose if there are several.
+/// </remarks>
 internal sealed class BackupLocation : IDisposable
 {
     private const int FilesPerProgressLine = 50_000;
 
-    /// <summary>How far before its target a restore lists at first. That has a daily full backup.</summary>
+    /// <summary>How far before its target a restore lists at first: enough to include a daily full backup.</summary>
     private static readonly TimeSpan _firstLookBack = TimeSpan.FromHours(26);
 
     private readonly OfflineArguments _arguments;
@@ -63,7 +67,7 @@ internal sealed class BackupLocation : IDisposable
         // is the latter if its last part parses as a backup's name. The store is opened at the prefix in both cases.
         if (
             url.Key.Split('/') is [.. var prefix, var history, _]
-            && ArchivedFile.Parse(location, history, 0) is not null
+            && ArchivedFile.Parse(location, history, bytes: 0) is not null
         )
         {
             _singleFileUrl = location;
@@ -71,6 +75,7 @@ internal sealed class BackupLocation : IDisposable
         }
         else if (url.Key.Split('/') is [.. var parent, var last] && ArchivedFile.IsHistoryName(last))
         {
+            // The URL names one history in an archive: s3://BUCKET/PREFIX/HISTORY.
             _history ??= last;
             url = url with { Key = string.Join('/', parent) };
         }
@@ -89,7 +94,10 @@ internal sealed class BackupLocation : IDisposable
     /// <summary>Whether the command chooses the files itself.</summary>
     public bool IsArchive => _store is not null && _singleFileUrl is null;
 
-    /// <summary>The only folder to list. A name with a history id at its end has no folder of its own.</summary>
+    /// <summary>
+    /// The only subfolder to list; null for all. If two clusters have had the same history name, <c>--history</c> has
+    /// an id after that name. No subfolder is called that, so all are listed then.
+    /// </summary>
     private string? HistoryFolder => _history is not null && ArchivedFile.IsHistoryName(_history) ? _history : null;
 
     /// <summary>Reads the <c>--s3-</c> options, or else the variables that a node reads for them.</summary>
@@ -117,7 +125,7 @@ internal sealed class BackupLocation : IDisposable
         var all = await ListAsync(HistoryFolder, start: null);
         if (HistoryFolder is not null && all.Count == 0)
         {
-            // The error names the histories that there are.
+            // That history does not exist. List the others, so that the error below can name them.
             all = await ListAsync(history: null, start: null);
         }
 
@@ -178,6 +186,7 @@ internal sealed class BackupLocation : IDisposable
 
     private void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
 
+    /// <summary>Lists all files of the only or the chosen history. Anything else is a usage error.</summary>
     private async Task<ArchivedHistory> ListOneAsync()
     {
         var histories = await ListAsync();
@@ -186,8 +195,14 @@ internal sealed class BackupLocation : IDisposable
             : throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
     }
 
-    /// <summary>Lists a bucket only as far back as a full backup that leads to a target.</summary>
-    /// <returns>No history if only <see cref="ListOneAsync"/> can find it, or say what is wrong.</returns>
+    /// <summary>
+    /// Lists only the recent files of a bucket, because listing all may take minutes. It goes back ever further until
+    /// the files include a full backup that leads to the target.
+    /// </summary>
+    /// <returns>
+    /// The files, and whether they are all that the history has. <c>History</c> is null if the caller must list
+    /// everything: the store is a folder, it does not have exactly one history, or the target was not found.
+    /// </returns>
     private async Task<(ArchivedHistory? History, bool IsWhole)> ListRecentAsync(RestoreTarget target)
     {
         var canSkip = _store is S3Store && _history == HistoryFolder;
@@ -228,9 +243,9 @@ internal sealed class BackupLocation : IDisposable
             files.Add(
                 file with
                 {
-                    Folder = Shared(file.Folder),
-                    History = Shared(file.History),
-                    Prefix = Shared(file.Prefix),
+                    Folder = Intern(file.Folder),
+                    History = Intern(file.History),
+                    Prefix = Intern(file.Prefix),
                 }
             );
             if (files.Count % FilesPerProgressLine == 0)
@@ -241,8 +256,8 @@ internal sealed class BackupLocation : IDisposable
 
         return ArchivedHistory.Of(files);
 
-        // A copy of these texts for each file would triple the memory.
-        string Shared(string text) => !texts.Add(text) && texts.TryGetValue(text, out var known) ? known : text;
+        // Interns a string. The files repeat a few values, and a copy for each would triple the memory.
+        string Intern(string text) => !texts.Add(text) && texts.TryGetValue(text, out var known) ? known : text;
     }
 
     private string Describe(List<ArchivedHistory> histories) =>

@@ -33,10 +33,15 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// </summary>
     public bool? RaisesRevision { get; init; }
 
-    /// <summary>Whether to continue above those revisions with the history, in place of a raise.</summary>
+    /// <summary>
+    /// Whether to continue above those revisions too, but keep the history of rows, which a raise drops.
+    /// </summary>
     public bool SkipsRevisions { get; init; }
 
-    /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
+    /// <summary>
+    /// Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add once more nodes have
+    /// joined. Such a table spreads its rows over the members, so they may not fit on the first node.
+    /// </summary>
     public bool RowsLater { get; init; }
 
     /// <summary>Whether the new cluster replaces the site that was backed up, and resumes its links.</summary>

@@ -6,12 +6,17 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Tools.Offline;
 
-/// <summary>Streams a backup's rows of tables without a leader, without storing them.</summary>
+/// <summary>
+/// <c>raftcluster-node backup rows</c>: streams a backup's rows of tables without a leader, without storing them. A
+/// restore uses it too, to extract only some of those tables. A table is identified by its id, the revision that
+/// created it.
+/// </summary>
 internal static class BackupRows
 {
     /// <summary>
-    /// Writes the rows in the form that <c>raftctl backup load</c> sends. A row of table 0 comes first, with the time
-    /// of the backup. After the whole backup has been verified, a row without a key marks the end of each table.
+    /// Writes the rows in the form that <c>raftctl backup load</c> sends. Two kinds of rows are only markers. The first
+    /// row is of table 0, which does not exist, and has the time of the backup. After the whole backup has been
+    /// verified, a row without a key marks the end of each table.
     /// </summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
     public static void Print(BackupInput file, Stream output)

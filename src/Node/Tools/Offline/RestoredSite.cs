@@ -4,11 +4,18 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
-/// <summary>The site that a restored or recovered cluster was, if it had links to other sites.</summary>
+/// <summary>
+/// Says what happens to the links of a restored or recovered cluster that was a site: one of several clusters that
+/// share tables. The new cluster may be only a copy for a test, so it connects to the other sites only if the operator
+/// says that it replaces the old one.
+/// </summary>
 /// <param name="Connects">Whether its links resume at the start. Otherwise they wait for an operator.</param>
 internal sealed record RestoredSite(string Name, bool Connects)
 {
-    /// <summary>Records the operator's choice in the finished folder.</summary>
+    /// <summary>
+    /// Records in the new data folder that the cluster replaces the site, if the operator has said so. Then reads the
+    /// site's name from the rows.
+    /// </summary>
     /// <returns>The site; null if the cluster had no links.</returns>
     public static RestoredSite? Finish(string dataFolder, string rowsFolder, NodeIdentity identity, bool replacesSite)
     {
@@ -19,6 +26,8 @@ internal sealed record RestoredSite(string Name, bool Connects)
 
         using var store = RowStore.Open(Path.Combine(dataFolder, rowsFolder));
         using var rows = store.Read();
+
+        // The pair is this cluster's own site, and the other sites.
         return SiteRow.ReadAll(rows) is ({ } own, { IsEmpty: false }) ? new(own.Name, replacesSite) : null;
     }
 

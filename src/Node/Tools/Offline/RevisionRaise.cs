@@ -14,9 +14,14 @@ namespace RaftCluster.Node.Tools.Offline;
 /// ends at revision 100, and an etcd client has seen 150. It knows no epochs, so its watch would miss the new revisions
 /// 101 to 150. After a raise it gets the error "compacted", which makes it read everything again.
 /// <para>
-/// Lease ids and fences derive from revisions too, and must not repeat. If the revision and the history are kept, only
-/// those ids and generated keys are moved, by an offset. That offset is a note: a small replicated value outside the
-/// rows.
+/// Lease ids, fences and generated keys derive from revisions too, and must not repeat. There are three ways:
+/// <see cref="Raise"/> moves the revision up, and drops the history of rows. <see cref="Skip"/> moves it up, and keeps
+/// that history. <see cref="Keep"/> leaves the revision, and stores an offset that is added to new ids and keys. The
+/// offset is a note: a small replicated value outside the rows.
+/// </para>
+/// <para>
+/// A recovery has a log, and calls <see cref="RunAsync"/>. A restore has only rows so far, and calls <see cref="Run"/>
+/// or <see cref="SkipRevisions"/>.
 /// </para>
 /// </summary>
 internal static class RevisionRaise
@@ -111,7 +116,7 @@ internal static class RevisionRaise
     }
 
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
-    /// <param name="log">Their log, all of which is treated as committed.</param>
+    /// <param name="log">The node's log, all of which is treated as committed.</param>
     /// <param name="raises">Whether to raise.</param>
     /// <param name="stateVersion">The cluster's state version.</param>
     /// <param name="now">The time.</param>
@@ -245,8 +250,8 @@ internal static class RevisionRaise
     }
 
     /// <summary>
-    /// The transactions that move the subscriptions without a backlog past the new revision. The others are lost if the
-    /// history is dropped, with their undelivered events.
+    /// The transactions that let each subscription that has delivered all its events continue after the new revision.
+    /// One that still has a backlog is not moved, so it is lost with its undelivered events if the history is dropped.
     /// </summary>
     private static Transaction[] SubscriptionMoves(IRowReader view, long target)
     {

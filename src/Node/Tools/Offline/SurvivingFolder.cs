@@ -36,7 +36,10 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The rows on disk. Later log entries are applied at the next start.</summary>
     public StoreSurvey? Rows { get; init; }
 
-    /// <summary>The times of its first and last write, by which two histories are told apart.</summary>
+    /// <summary>
+    /// The times of the cluster's first write and of this folder's last one. They tell two histories apart: if a
+    /// majority restarted with empty disks, its first write is later than writes that an old folder has.
+    /// </summary>
     public Lineage Lineage { get; init; }
 
     /// <summary>Which folder has the rows, and whether the node was being rebuilt.</summary>

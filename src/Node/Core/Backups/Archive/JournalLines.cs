@@ -1,5 +1,5 @@
 using System.Globalization;
-using SortKey = (long Revision, long Day, long Time);
+using OrderKey = (long Revision, long Day, long Time);
 
 namespace RaftCluster.Node.Core.Backups.Archive;
 
@@ -32,7 +32,9 @@ internal static class JournalLines
         // The first pass collects the names that have a Length line. Of the other segments, it keeps the newest in a
         // min-heap for each origin and node, so the top of a heap is the oldest one that stays.
         var withLength = new HashSet<string>().GetAlternateLookup<ReadOnlySpan<char>>();
-        var newest = new Dictionary<string, PriorityQueue<SortKey, SortKey>>().GetAlternateLookup<ReadOnlySpan<char>>();
+        var newest = new Dictionary<string, PriorityQueue<OrderKey, OrderKey>>().GetAlternateLookup<
+            ReadOnlySpan<char>
+        >();
         ForEachLine(
             path,
             line =>
@@ -41,7 +43,7 @@ internal static class JournalLines
                 {
                     _ = withLength.Add(NameIn(line));
                 }
-                else if (SortKeyOfSegment(line, out var group) is { } key && !withLength.Contains(NameIn(line)))
+                else if (OrderKeyOfSegment(line, out var group) is { } key && !withLength.Contains(NameIn(line)))
                 {
                     // An upload writes two entries, before and after it. The second follows a Length line, and so does
                     // not count again.
@@ -61,7 +63,7 @@ internal static class JournalLines
             line =>
             {
                 if (
-                    SortKeyOfSegment(line, out var group) is { } key
+                    OrderKeyOfSegment(line, out var group) is { } key
                     && !withLength.Contains(NameIn(line))
                     && key.CompareTo(newest[group].Peek()) < 0
                 )
@@ -86,7 +88,7 @@ internal static class JournalLines
     /// <param name="group">
     /// The line up to the time in the name: the origin, and the prefix that identifies the node.
     /// </param>
-    private static SortKey? SortKeyOfSegment(ReadOnlySpan<char> line, out ReadOnlySpan<char> group)
+    private static OrderKey? OrderKeyOfSegment(ReadOnlySpan<char> line, out ReadOnlySpan<char> group)
     {
         const int dayDigits = 8;
         const int timeDigits = 9;
