@@ -55,7 +55,8 @@ internal sealed partial class Call
 
         _kind = kind;
         _reportsCost = Request.Headers.ContainsKey(HeaderNames.FromSite);
-        // Only calls of the HTTP API have a route.
+        // A short request is one that is known to end soon, unlike a feed or a lock wait. A call of etcd's API has no
+        // route, and may be a stream. If the caller's open requests are limited, a dead client must not keep one open.
         var isShort = Route is { } route && !route.Verbs[Verb].StaysOpen;
         if (!isShort && caller.Limits.Open is not null)
         {
@@ -111,7 +112,10 @@ internal sealed partial class Call
         _account?.Charge(Limit.ReadBytes, Math.Min(length, excessOverRows));
     }
 
-    /// <summary>Charges what another node or site reports in <see cref="HeaderNames.Cost"/>.</summary>
+    /// <summary>
+    /// Charges what another node or site reports in <see cref="HeaderNames.Cost"/>: the bytes that it has read and
+    /// those that it has rewritten, separated by a space.
+    /// </summary>
     public void ChargeReportedCost(string cost)
     {
         if (cost.Split(' ') is [var read, var rewritten])

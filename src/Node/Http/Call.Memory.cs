@@ -4,9 +4,13 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Http;
 
 /// <content>
-/// A call is one HTTP request and its response. This part reserves memory in the node's budget for a response that its
-/// client has not read yet. The reservation counts against the caller's share (<c>BudgetOwner</c>), and is released
-/// when the request ends.
+/// A call is one HTTP request and its response. This part reserves memory for a response that its client has not read
+/// yet, in the node's budget for responses (<c>api.Budgets.Responses</c>). The reservation counts against the caller's
+/// share (<c>BudgetOwner</c>), and is released when the request ends.
+/// <para>
+/// A read first calls <see cref="ReserveResponseOrReject"/>. If that fails, it may wait with
+/// <see cref="WaitForResponseMemoryAsync"/> before it gives up.
+/// </para>
 /// </content>
 internal sealed partial class Call
 {
@@ -38,30 +42,35 @@ internal sealed partial class Call
     /// <returns>False if it got none in time, or waiting requests hold too much already.</returns>
     public async ValueTask<bool> WaitForResponseMemoryAsync(long length, long heldBytes, TimeSpan timeout)
     {
+        // What waiting requests hold has a budget of its own. OrAlone lets a single large reservation exceed it.
         using var held = api.Budgets.WaitingRows.Open();
         if (!held.TryResize(heldBytes, Admission.OrAlone))
         {
             return false;
         }
 
+        // Release what is reserved so far, so as not to hold memory while waiting for more. The object stays usable.
         ResponseMemory.Dispose();
         var isGranted = await ResponseMemory.TryResizeAsync(CostOf(length), timeout, api.Time, Aborted);
         ReservedResponseBytes = isGranted ? length : 0;
         return isGranted;
     }
 
-    /// <summary>Waits until the budget has memory for a list, which then reserves slice by slice.</summary>
+    /// <summary>
+    /// Waits until the budget could admit a response that does not count as small. Nothing stays reserved, because a
+    /// list of rows reserves its memory later, slice by slice.
+    /// </summary>
     /// <returns>The error if it has none in time; otherwise null.</returns>
     public async ValueTask<Problem?> AdmitListAsync()
     {
-        const int SmallestLarge = MemoryBudget.MaxSmallSize + 1;
-        if (RejectIfOverBudget(SmallestLarge) is not { } overloaded)
+        const int MinLargeSize = MemoryBudget.MaxSmallSize + 1;
+        if (RejectIfOverBudget(MinLargeSize) is not { } overloaded)
         {
             return null;
         }
 
-        using var turn = api.Budgets.Responses.Open(BudgetOwner);
-        return await turn.TryResizeAsync(SmallestLarge, MemoryWait, api.Time, Aborted) ? null : overloaded;
+        using var probe = api.Budgets.Responses.Open(BudgetOwner);
+        return await probe.TryResizeAsync(MinLargeSize, MemoryWait, api.Time, Aborted) ? null : overloaded;
     }
 
     /// <summary>Reserves memory for a response before it is written.</summary>

@@ -11,7 +11,12 @@ namespace RaftCluster.Node.Http;
 
 /// <content>
 /// A call is one HTTP request and its response. This part writes the response: the common headers, a body, or an error
-/// as problem details. <c>_options</c> are the request's parsed options, which are null until they have been read.
+/// as problem details. <c>api</c> has the node's services, and <c>_options</c> are the request's parsed options, which
+/// are null until they have been read.
+/// <para>
+/// Every response has a session token, which tells the newest revision that the client has seen. The client sends it
+/// with its next request. If it also uses other sites (clusters that share tables), the token has a part for each.
+/// </para>
 /// </content>
 internal sealed partial class Call
 {
@@ -22,15 +27,19 @@ internal sealed partial class Call
     public void SetHeaders(int status, long revision)
     {
         Response.StatusCode = status;
-        var (seen, others) = _options is null ? SessionOfRejected() : (_options.Session, _options.OtherSites);
-        api.Headers.Set(Response.Headers, api.Sessions.At(revision, AppliedInTerm, LeaderMark), seen, others, IsFresh);
-        if (others?.Arrival is { } arrival && ShowsNothing(status))
+        var (seen, others) = _options is null ? ParseSessionHeader() : (_options.Session, _options.OtherSites);
+        var reached = api.Sessions.At(revision, AppliedInTerm, LeaderMark);
+        api.Headers.Set(Response.Headers, reached, seen, others, linearizable: IsFresh);
+        if (others?.Arrival is { } arrival && IsRejectedWithoutData(status))
         {
-            // With this site's token, a retry would pass off the other site's revisions as this one's.
+            // Arrival is the request's token if another site has issued it. It is returned unchanged, because the
+            // request may name a revision of that site. A retry with this site's token would pass that off as a local
+            // revision.
             Response.Headers[HeaderNames.Session] = arrival;
         }
 
 #if CHAOS
+        // A deliberate bug that the chaos tests must detect: a read does not advance the session.
         if (
             IsRowRequest
             && !MayChange
@@ -42,6 +51,7 @@ internal sealed partial class Call
         }
 
 #endif
+        // Covers is set if the response may lack writes that the client asked to see, such as those of other sites.
         if (Covers is not null && status is < StatusCodes.Status400BadRequest or StatusCodes.Status404NotFound)
         {
             Response.Headers[HeaderNames.Covers] = Covers;
@@ -54,7 +64,7 @@ internal sealed partial class Call
         }
     }
 
-    private static bool ShowsNothing(int status) =>
+    private static bool IsRejectedWithoutData(int status) =>
         status
             is StatusCodes.Status400BadRequest
                 or StatusCodes.Status401Unauthorized
@@ -62,8 +72,10 @@ internal sealed partial class Call
                 or StatusCodes.Status429TooManyRequests
                 or StatusCodes.Status503ServiceUnavailable;
 
-    /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
-    private (SessionToken Own, OtherSites? Others) SessionOfRejected()
+    /// <summary>
+    /// Parses the session token of a request that was rejected before its options were read. An invalid one is ignored.
+    /// </summary>
+    private (SessionToken Own, OtherSites? Others) ParseSessionHeader()
     {
         if (Request.Headers[HeaderNames.Session] is not [{ } text])
         {
@@ -181,6 +193,9 @@ internal sealed partial class Call
         return default;
     }
 
+    /// <summary>
+    /// Waits for memory for the body and sends it, or sends the rejection if none becomes free in time.
+    /// </summary>
     private async ValueTask EndWhenMemoryIsFreeAsync(byte[] body, Problem rejection) =>
         await (
             await WaitForResponseMemoryAsync(body.Length, heldBytes: body.Length, MemoryWait)

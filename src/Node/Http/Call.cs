@@ -35,7 +35,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>The matching route; null when no route has its path.</summary>
     public Route? Route { get; set; }
 
-    /// <summary>The index of its HTTP method among those of the route; -1 for none.</summary>
+    /// <summary>The index of the request's HTTP method in <c>Route.Verbs</c>; -1 if no route has matched it.</summary>
     public int Verb { get; set; } = -1;
 
     /// <summary>The method that an etcd client called, and its status; null for a request of the HTTP API.</summary>
@@ -53,7 +53,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     }
 
     /// <summary>
-    /// Whether the request got no slot in the budget of open requests. Its rejection must then not wait for the client.
+    /// Whether the node had no memory for one more open request. The rejection must then not wait for the client.
     /// </summary>
     public bool IsOverBudget { get; set; }
 
@@ -143,9 +143,10 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     /// <summary>Computes the hash that tells this request from another one with the same idempotency key.</summary>
     /// <remarks>
-    /// Another site may rewrite a request before it forwards it to the home of its rows, so it sends the original's
-    /// hash along. That hash is trusted only from a site, an administrator, or where no tokens are required. Otherwise
-    /// a client could send another request's hash, and get the stored outcome of a request that it may not make.
+    /// In a table that several clusters (sites) share, a row may be writable at only one of them, its home. Another
+    /// site may rewrite a request before it forwards it there, so it sends the original's hash along. That hash is
+    /// trusted only from a site, an administrator, or where no tokens are required. Otherwise a client could send
+    /// another request's hash, and get the stored outcome of a request that it may not make.
     /// </remarks>
     public override Hash128 HashOf(ReadOnlySpan<byte> body)
     {

@@ -6,9 +6,9 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Charges the budgets for open requests, of the HTTP API and of etcd's. A short request needs a slot: a fixed amount
-/// of memory. Long-lived requests (streams) have their own pool, so that they can't block short ones. Each reservation
-/// has an owner, who may use only a share of a pool.
+/// Limits the memory of all open requests, of the HTTP API and of etcd's. A short request needs a slot: a fixed amount
+/// of memory. Long-lived requests (streams), such as feeds, have their own pool, so that they can't block short ones.
+/// Each reservation has an owner, usually the caller's name, who may use only a share of a pool.
 /// </summary>
 internal static class OpenRequests
 {
@@ -30,8 +30,9 @@ internal static class OpenRequests
             return Reject(budgets.Requests);
         }
 
-        // While the port is crowded, a busy connection also counts against its caller's share, so that one caller can't
-        // take all connections. LacksOwner says that the port is crowded, and this connection is not counted yet.
+        // When the port nears its limit of connections, each busy connection is charged to its caller, so that one
+        // caller can't take them all. LacksOwner says that this is the case now, and that this connection is not
+        // charged yet.
         if (
             connection.LacksOwner
             && NeedsShare(call, owner)

@@ -12,6 +12,11 @@ internal delegate ValueTask Handler(Call call);
 /// One path of the HTTP API, with its handlers and the rights that they need. It selects the handler by the HTTP
 /// method, authenticates and authorizes the caller, parses the options, and then runs the handler.
 /// </summary>
+/// <remarks>
+/// A request passes <see cref="RespondAsync"/>, <c>AuthenticateAsync</c>, <c>AdmitAsync</c>, <c>ServeAsync</c> and
+/// <c>RunAsync</c>, in this order. Each may reject it. The two after the first are skipped if no token is needed. A
+/// verb is an HTTP method with its handler. A site is another cluster that shares tables with this one.
+/// </remarks>
 /// <param name="Path">The path, as OpenAPI writes it.</param>
 /// <param name="Verbs">Its verbs; a GET comes first.</param>
 internal sealed record Route(string Path, params RouteVerb[] Verbs)
@@ -25,6 +30,12 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
     public RouteVerb[] Verbs { get; } =
         Verbs is [{ HasHead: true } first, .. var rest] ? [first, first with { Verb = "HEAD" }, .. rest] : Verbs;
+
+    /// <summary>
+    /// Whether its path names one item, such as a row, a lock or a table, rather than a collection or an action. Such a
+    /// path ends in the parameter that identifies the item, as <c>/v1/locks/{name}</c> does.
+    /// </summary>
+    public bool NamesOneItem => Path.EndsWith('}');
 
     /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
     public bool IsRowRequest { get; init; }
@@ -41,8 +52,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     public Capability Capability { get; init; }
 
     /// <summary>
-    /// Checks that a request stays within a limited token's scopes. If null, limited tokens are rejected for anything
-    /// beyond monitoring.
+    /// Checks that a token which is limited to some tables or keys (its scopes) stays within them. If null, such tokens
+    /// are rejected for anything beyond monitoring.
     /// </summary>
     public Func<Call, Caller, Problem?>? CheckScope { get; init; }
 
@@ -58,7 +69,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     public bool IsEndless { get; init; }
 
     /// <summary>
-    /// Whether its requests continue what a client began at one site. The token of another site is then rejected.
+    /// Whether its requests refer to something that exists at one site only, such as a device's uploads. A request is
+    /// then rejected if its session token was issued by another site.
     /// </summary>
     public bool StaysAtSite { get; init; }
 
@@ -233,6 +245,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         return UnreadBody.IsIn(call, Verbs[call.Verb]) ? CheckBodyAndRunAsync(call) : RunAsync(call);
     }
 
+    /// <summary>
+    /// Runs a handler that reads no body, unless the request has a body with a setting that would be ignored.
+    /// </summary>
     private async ValueTask CheckBodyAndRunAsync(Call call) =>
         await (
             await UnreadBody.CheckAsync(call, this, Verbs[call.Verb]) is { } ignored
@@ -240,6 +255,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
                 : RunAsync(call)
         );
 
+    /// <summary>
+    /// Runs the handler. A client may ask to see all writes, although those of other sites can be missing here. The
+    /// response then reports that in a header, whose value is <c>Covers</c>.
+    /// </summary>
     private ValueTask RunAsync(Call call)
     {
         var isOfTable = call.TableText.Length > 0;
@@ -252,18 +271,22 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         return call.Options.OtherSites is null ? Verbs[call.Verb].Handler(call) : ServeFromOtherSiteAsync(call);
     }
 
-    // A route that finds its tables in the body or in a parameter waits for other sites by itself.
+    // Serves a request whose session token also has positions at other sites. For a table in the path, it first waits
+    // until what the session saw there has been replicated here. A handler that finds its tables in the body or in a
+    // parameter does that waiting itself.
     private ValueTask ServeFromOtherSiteAsync(Call call)
     {
         var verb = Verbs[call.Verb];
+
+        // Revisions and locks belong to one site. So does whatever an exempt verb renews or releases, such as a lease.
         var staysAtSite =
             StaysAtSite || verb.Kind == RequestKind.Exempt || !call.Options.Fences.IsEmpty || call.Query.Has("rev");
         if (
             staysAtSite
-            && SiteWaits.RejectIfJustArrived(call, "a revision, lease, lock, device or document") is { } moved
+            && SiteWaits.RejectIfJustArrived(call, "a revision, lease, lock, device or document") is { } problem
         )
         {
-            return call.RejectAsync(moved);
+            return call.RejectAsync(problem);
         }
 
         return call.TableText.Length > 0 && call.Api.SiteWaits.IsNeeded(call, TableOf(call))
@@ -278,7 +301,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
                 : handler(call)
         );
 
-    // The handler rejects a name that is not valid. A usual one has no escapes, and needs no copy.
+    // The decoded name of the table in the path. Most names have no escapes, and need no decoding. For an invalid name
+    // it returns kv, which is never shared, and leaves the rejection to the handler.
     private static string TableOf(Call call)
     {
         if (TableNames.IsValid(call.TableText))

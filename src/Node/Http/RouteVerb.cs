@@ -11,13 +11,18 @@ namespace RaftCluster.Node.Http;
 /// <param name="HasHead">Whether the same handler serves HEAD.</param>
 internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec> Describe, bool HasHead = false)
 {
+    // Caches TakesBody as a boxed bool, which threads can share without a lock. Null until the first use.
     private object? _takesBody;
 
     public bool IsHead => Verb == "HEAD";
 
+    /// <summary>Whether its handler reads a body, according to its OpenAPI description.</summary>
     public bool TakesBody => (bool)(_takesBody ??= Describe().Body is not null);
 
-    /// <summary>The settings that a request uses without naming them. <see cref="UnreadBody"/> accepts these.</summary>
+    /// <summary>
+    /// Returns the stored settings that apply to a request, such as the TTL of the lease that it renews. A body that
+    /// only repeats them is not rejected by <see cref="UnreadBody"/>.
+    /// </summary>
     public Func<Call, (string Name, string Value)[]>? StoredSettings { get; init; }
 
     /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
@@ -40,7 +45,10 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
             _ => RequestKind.Write,
         };
 
-    /// <summary>Marks a verb that renews or releases what the caller holds, and that no rate rejects.</summary>
+    /// <summary>
+    /// Marks a verb that renews or releases what the caller holds, such as a lock. It is exempt from the caller's
+    /// ordinary rate limits, so that a busy caller does not lose it.
+    /// </summary>
     public static RouteVerb Exempt(RouteVerb verb) => verb with { Kind = RequestKind.Exempt };
 
     public static RouteVerb Get(Handler handler, Func<EndpointSpec> describe) =>

@@ -10,14 +10,19 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Rejects a setting in the body of a request that takes no body, if ignoring it would change the effect. Any other
-/// body passes, because some programs always send one.
+/// Guards the endpoints that take their settings from the URL and the headers, and read no body. A client may put a
+/// setting into the body by mistake, as in <c>PUT /v1/locks/a</c> with <c>{"ttl":"60s"}</c>. The lock would silently
+/// get the default TTL, so <see cref="Route"/> has such a request rejected before its handler runs. Any other body
+/// passes, because some programs always send one.
 /// </summary>
 internal static class UnreadBody
 {
     /// <summary>A longer body is no list of settings.</summary>
     private const int MaxLength = 64 << 10;
 
+    /// <summary>
+    /// Whether the request has a body that its handler would not read, and that may be short enough to check.
+    /// </summary>
     public static bool IsIn(Call call, RouteVerb verb)
     {
         var hasBody = call.Request.ContentLength is { } length
@@ -26,12 +31,14 @@ internal static class UnreadBody
         return hasBody && !call.IsSocket && !verb.TakesBody;
     }
 
+    /// <summary>Reads the body, as JSON or as a form, and looks for a setting that would be ignored.</summary>
     /// <returns>The error; null if the body names no setting.</returns>
     public static async ValueTask<Problem?> CheckAsync(Call call, Route route, RouteVerb verb)
     {
         var (problem, body) = await RequestBody.ReadAsync(call, MaxLength);
         if (problem is not null)
         {
+            // A long or compressed body is not taken for a list of settings, so it passes.
             return problem.Code is ProblemCode.TooLarge or ProblemCode.UnsupportedMediaType ? null : problem;
         }
 
@@ -42,6 +49,8 @@ internal static class UnreadBody
             return null;
         }
 
+        // A setting in the body is harmless if the same value is in effect anyway: from the URL, or as a stored
+        // setting, such as the TTL of the lease that is being renewed.
         var settings = SettingsOf(route, verb).Select(SettingOf).ToHashSet();
         _ = QueryParameters.Read(call.Target.Query, out var query);
         var inEffect = query.Remaining().Concat(verb.StoredSettings?.Invoke(call) ?? []).Select(MeaningOf).ToHashSet();
@@ -63,14 +72,16 @@ internal static class UnreadBody
     /// <summary>The names that count as settings in a request's body.</summary>
     private static IEnumerable<string> SettingsOf(Route route, RouteVerb verb)
     {
-        // Programs send a row, a lock or a lease along with its delete, so only a precondition is meant as a setting.
-        if (verb.Verb == "DELETE" && route.Path.EndsWith('}'))
+        // Some programs send the item itself as the body of its delete. Its members are no settings, even if one is
+        // named ttl or owner. So only a precondition counts here.
+        if (verb.Verb == "DELETE" && route.NamesOneItem)
         {
             return ["if-match", "if-none-match"];
         }
 
-        // What any verb of the route takes counts, so that a delete does not ignore the filter of a list. A ttl is
-        // given in other places, but callers expect it wherever something may expire.
+        // The parameters of all the route's methods count. For example, "where" filters a GET of rows, and a DELETE
+        // that ignored it would remove too many. "ttl" always counts, because clients expect it wherever something may
+        // expire.
         return route.Verbs.SelectMany(ParametersOf).Append("ttl");
     }
 

@@ -6,10 +6,13 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
-/// Rejects a token that is limited to some rows by the request's URL alone, before the body is read and before any
-/// other error is revealed. Passing here grants nothing, because <c>Api</c> checks the parsed request again. The checks
-/// and the parsers (<c>Read</c>) each return an error, or null. A URL that can't be parsed passes, for the handler to
-/// reject.
+/// The scope checks of the routes (<c>Route.CheckScope</c>). A token may be limited to some tables or key prefixes.
+/// These checks reject such a token by the request's URL alone, before the body is read and before any other error is
+/// revealed. Passing here grants nothing, because <c>Api</c> checks the parsed request again.
+/// <para>
+/// Each check returns an error, or null. So does each parser (<c>Read</c>): <c>is null</c> means that the text
+/// is valid. A URL that can't be parsed passes the check, and the handler then rejects it.
+/// </para>
 /// </summary>
 internal static class EarlyRejection
 {
@@ -45,7 +48,10 @@ internal static class EarlyRejection
             ? null
             : RequestAccess.CheckFeed(caller, query.Take("table"), query.TakeBytes("prefix"));
 
-    /// <summary>Checks a lock, and the guards that the request adds or drops.</summary>
+    /// <summary>
+    /// Checks a request for a lock. A guard is a key prefix that only the lock's holder may write, so adding or
+    /// dropping one needs rights too.
+    /// </summary>
     public static Problem? CheckLock(Call call, Caller caller)
     {
         if (

@@ -12,7 +12,10 @@ internal static class HttpCredentials
             ? new(authorization.ToString())
             : OfCertificate(request, security);
 
-    /// <summary>The credentials of a request without a token.</summary>
+    /// <summary>
+    /// The credentials of a request without a token: the name of the token that its client certificate maps to. An
+    /// empty <c>Authorization</c> without a name means that there are none.
+    /// </summary>
     public static Credentials OfCertificate(HttpRequest request, NodeSecurity security)
     {
         if (request.Headers.ContainsKey(HeaderNames.ForwardedBy))

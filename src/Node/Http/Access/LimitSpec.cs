@@ -4,7 +4,10 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary>Describes the limits of callers.</summary>
+/// <summary>
+/// Describes, for the OpenAPI document, the rate limits of a token or a JWT, and the endpoint that reports the busiest
+/// callers.
+/// </summary>
 internal static class LimitSpec
 {
     private static readonly Schema _value = Int.Between(1, CallerLimits.MaxValue);

@@ -29,6 +29,8 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            // The client's session has used other sites (clusters that share tables). Wait until the writes that it saw
+            // there have been replicated here.
             if (problem is null && call.Options.OtherSites is not null)
             {
                 var tables = items.SelectMany(static item => item.Input.Tables()).Select(static named => named.Table);
@@ -52,7 +54,7 @@ internal static class PostBatch
                 problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
             );
 
-            // Serve the batch here, or at the home site of its rows if they have one.
+            // Serve the batch here, unless only another site may write its rows (their home).
             await (
                 problem is not null ? call.RejectAsync(problem) : HomeRequest.BatchAsync(call, items, request!.Body)
             );
@@ -79,6 +81,7 @@ internal static class PostBatch
         });
     }
 
+    /// <summary>Writes one item's status, with its error, its position in the log, or its result.</summary>
     private static void Write(Utf8JsonWriter json, Call call, BatchItem item, Decision decision)
     {
         var (problem, outcome, isReplayed) = BatchWrite.Conclude(call, item, decision);

@@ -69,7 +69,8 @@ internal static class ChangeMembers
     }
 
     /// <summary>
-    /// Handles <c>POST /v1/cluster/upgrade</c>: raises the state version to the newest that this node knows.
+    /// Handles <c>POST /v1/cluster/upgrade</c>: lets the cluster use the newest format of log entries that this node
+    /// knows. That format's number is the state version.
     /// </summary>
     public static ValueTask FinishUpgradeAsync(Call call) =>
         call.Query.RejectUnknown() is { } problem

@@ -6,8 +6,10 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;
 
-// The response of GET /v1/cluster and its parts. [Described] supplies the texts and constraints for OpenAPI.
-// Null members are left out of the JSON, except for those with JsonIgnore(Condition = Never).
+// The response of GET /v1/cluster and its parts. [Described] supplies the texts and constraints for OpenAPI. Null
+// members are left out of the JSON, except for those with JsonIgnore(Condition = Never). Epoch numbers the cluster's
+// histories: it starts at 1, and rises with each restore or recovery. Replicas with the same rows have the same
+// StateHash.
 
 [Described("One node's view of the cluster.", Name = "Cluster")]
 internal sealed record ClusterBody(

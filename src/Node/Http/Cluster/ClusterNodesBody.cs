@@ -5,6 +5,7 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Http;
 
+// The response of GET /v1/cluster/nodes. [Described] supplies the texts and constraints for OpenAPI.
 [Described("Every member's status, collected by one of them.", Name = "ClusterNodes")]
 internal sealed record ClusterNodesBody(
     [Described("The node that queried the members.")] string Node,

@@ -7,7 +7,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes <c>/v1/members</c>.</summary>
+/// <summary>Describes <c>/v1/members</c> for the OpenAPI document.</summary>
 internal static class MemberSpec
 {
     private static readonly Schema _members = TypeSchema.Of(MembersJson.Default.MembersBody);

@@ -5,6 +5,9 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;
 
+// The response of GET /v1/node and its parts. [Described] supplies the texts for OpenAPI. Null members are left out of
+// the JSON, except for those with JsonIgnore(Condition = Never). In these names, a "copy" is a node's replica of the
+// tables without a leader. A placed table is such a table whose partitions are each stored on only some members.
 [Described("A node's report of itself, for troubleshooting.", Name = "Node")]
 internal sealed record NodeBody(
     string Node,

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>How a feed is written.</summary>
+/// <summary>The format in which the change feed is sent. The client chooses it with the <c>Accept</c> header.</summary>
 internal enum FeedForm
 {
     /// <summary>An endless stream of Server-Sent Events.</summary>
@@ -34,7 +34,10 @@ internal static class FeedForms
             .Select(named => named.Form)
             .FirstOrDefault(defaultForm);
 
-    /// <summary>Whether the reader of a stream wants the notice <c>session</c>.</summary>
+    /// <summary>
+    /// Whether the reader wants session tokens within the stream, which it requests with the parameter
+    /// <c>session=true</c> in <c>Accept</c>. A batch has its token in a header.
+    /// </summary>
     public static bool AsksForSessions(string accept, FeedForm form) =>
         form != FeedForm.Batch && accept.Contains("session=true", StringComparison.OrdinalIgnoreCase);
 

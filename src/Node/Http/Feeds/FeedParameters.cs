@@ -7,7 +7,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>Reads a <see cref="FeedQuery"/> from the parameters and headers of a request.</summary>
+/// <summary>
+/// Parses a request for the change feed (<c>GET /v1/changes</c>) into a <see cref="FeedQuery"/>. Each <c>Read</c>
+/// method returns its error, or null.
+/// </summary>
 internal static class FeedParameters
 {
     /// <summary>The query parameters of the feed, except for those that replace headers.</summary>
@@ -115,8 +118,9 @@ internal static class FeedParameters
     }
 
     /// <summary>
-    /// Reads the revision in <c>Last-Event-ID</c>. After a restore or a recovery, an id is <c>REVISION@MARK</c>, and
-    /// the mark must be that of this history.
+    /// Reads the revision in <c>Last-Event-ID</c>. A restore or a recovery starts a new history, in which the same
+    /// revisions may hold other changes. From then on, an id is <c>REVISION@MARK</c>, where the mark identifies the
+    /// history. An id of another history is rejected.
     /// </summary>
     private static Problem? ReadLast(IHeaderDictionary headers, History history, out long? last)
     {

@@ -6,7 +6,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Feeds;
 
-/// <summary>Describes <c>/v1/changes</c>.</summary>
+/// <summary>Describes the change feed, <c>/v1/changes</c>, for the OpenAPI document.</summary>
 internal static class FeedSpec
 {
     /// <summary>A row before or after a change.</summary>

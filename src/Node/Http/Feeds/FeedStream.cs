@@ -158,7 +158,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         writer.Progress(
             Math.Min(sent, applied),
             resumable: sent <= applied,
-            call.Api.Consensus.Leadership.Leader is null
+            hasNoLeader: call.Api.Consensus.Leadership.Leader is null
         );
     }
 

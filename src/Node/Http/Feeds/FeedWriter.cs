@@ -24,7 +24,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     : IFeedOutput,
         IBufferWriter<byte>
 {
-    // The revision of the last notice "session".
+    // The revision of the last session token that was written into the stream.
     private long _sessionRevision;
 
     /// <summary>How many bytes were written in total.</summary>
@@ -227,8 +227,9 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     }
 
     /// <summary>
-    /// Writes a token that covers all that this node has, before anything moves the reader's cursor. The token in the
-    /// response's header would still be valid after a rollback that has lost later events of the stream.
+    /// Writes a session token for this node's newest revision, if the reader wants them. It precedes every event and
+    /// notice, so the reader's token always covers its position in the feed. If the cluster is later rolled back and
+    /// loses those events, it rejects the token. The older token in the response's header would not reveal that loss.
     /// </summary>
     private void AnnounceSession()
     {

@@ -7,6 +7,11 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <c>GET /v1/changes</c>: the change feed, which lists what each transaction did to which row. It is served from this
 /// node's own history.
 /// </summary>
+/// <remarks>
+/// A request passes these steps in order, and skips those that it does not need: wait for other sites, verify the
+/// session token, verify <c>Last-Event-ID</c>, and send the feed. A step that waits first calls <c>query.Check</c>, so
+/// that a request which is rejected anyway does not wait.
+/// </remarks>
 internal static class ReadChanges
 {
     /// <summary>Handles the request.</summary>
@@ -27,16 +32,21 @@ internal static class ReadChanges
             return WaitForOtherSitesAsync(call, query);
         }
 
-        return SettleIfUndecidedAsync(call, query);
+        return VerifySessionIfAheadAsync(call, query);
     }
 
+    /// <summary>
+    /// Handles a session that has also used other sites (clusters that share tables). A new feed waits until what the
+    /// session saw there has been replicated here.
+    /// </summary>
     private static async ValueTask WaitForOtherSitesAsync(Call call, FeedQuery query)
     {
         var api = call.Api;
         var problem = query.Check(call, out _);
         if (query.From > 0 || query.ResumeAt is not null)
         {
-            // A feed that continues gets the other sites' changes when they arrive.
+            // A feed that continues need not wait, because it gets those changes as events when they arrive. But its
+            // position must be a revision of this site, so the session's last response must have come from here.
             problem = SiteWaits.RejectIfJustArrived(call, "the position of a feed") ?? problem;
         }
         else if (problem is null)
@@ -46,16 +56,20 @@ internal static class ReadChanges
             problem = await api.SiteWaits.WaitAsync(call, tables, wait);
         }
 
-        await (problem is null ? SettleIfUndecidedAsync(call, query) : call.RejectAsync(problem));
+        await (problem is null ? VerifySessionIfAheadAsync(call, query) : call.RejectAsync(problem));
     }
 
-    private static ValueTask SettleIfUndecidedAsync(Call call, FeedQuery query) =>
-        call.Options.IsSessionUndecided ? SettleSessionAsync(call, query) : CheckLastEventAsync(call, query);
+    /// <summary>
+    /// A session token that is ahead of this node is "undecided": either the node lags, or the cluster has lost that
+    /// revision. The node then catches up with the leader to find out.
+    /// </summary>
+    private static ValueTask VerifySessionIfAheadAsync(Call call, FeedQuery query) =>
+        call.Options.IsSessionUndecided ? VerifySessionAsync(call, query) : CheckLastEventAsync(call, query);
 
-    private static async ValueTask SettleSessionAsync(Call call, FeedQuery query)
+    private static async ValueTask VerifySessionAsync(Call call, FeedQuery query)
     {
         Problem? problem;
-        // The request's own wait is that for events, and may be zero.
+        // Use the node's default timeout. The request's own is the time to wait for events, and may be zero.
         using (var deadline = Deadline.Start(call.Api.Options.Wait, call.Api.Time))
         {
             problem = query.Check(call, out _) ?? await SessionCheck.SettleAsync(call, deadline);

@@ -8,7 +8,11 @@ using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Http.Indexes;
 
-/// <summary>The requests below <c>/v1/tables/{table}/indexes</c>.</summary>
+/// <summary>
+/// The HTTP handlers and responses for a table's secondary indexes, below <c>/v1/tables/{table}/indexes</c>. A handler
+/// parses the request, and passes it to <c>ReadPath</c> or <c>WritePath</c>. The result comes back to a
+/// <c>WriteResponseAsync</c>. <c>call.KeyText</c> is the rest of the path after <c>indexes/</c>.
+/// </summary>
 internal static class IndexEndpoint
 {
     /// <summary>What follows an index's name in the path that verifies it.</summary>
@@ -31,6 +35,7 @@ internal static class IndexEndpoint
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new IndexLookup(table, name));
 
+    /// <summary>Compares an index with its table's rows. It is a POST, but changes nothing.</summary>
     public static ValueTask VerifyAsync(Call call)
     {
         call.OnlyReads = true;
@@ -39,6 +44,7 @@ internal static class IndexEndpoint
             : ReadPath.RunAsync(call, new IndexVerification(table, name));
     }
 
+    /// <summary>Drops an index, which is expressed as a definition without columns.</summary>
     public static ValueTask DeleteAsync(Call call) =>
         Read(call, call.KeyText, out var table, out var name) is { } problem
             ? call.RejectAsync(problem)
@@ -117,6 +123,8 @@ internal static class IndexEndpoint
     private static IndexBody BodyOf(Call call, SizedIndex item)
     {
         var (index, size) = item;
+
+        // The keys may lie outside a limited caller's scopes, so only administrators see them.
         var showsKeys = !index.Duplicates.IsEmpty && call.Caller is null or { Right: Right.Admin };
         return new IndexBody(
             index.Name,

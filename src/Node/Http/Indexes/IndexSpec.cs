@@ -7,7 +7,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Indexes;
 
-/// <summary>Describes <c>/v1/tables/{table}/indexes</c>.</summary>
+/// <summary>Describes <c>/v1/tables/{table}/indexes</c> for the OpenAPI document.</summary>
 internal static class IndexSpec
 {
     private static readonly Parameter _name = InPath("index", Text, "The index's name, which has a table's form.");

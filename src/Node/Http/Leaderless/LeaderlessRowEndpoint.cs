@@ -161,8 +161,8 @@ internal static class LeaderlessRowEndpoint
         // Present the row with the columns that the table has now.
         var value = new RowShape(table.Definition).Apply(row.Value);
         var headers = call.Response.Headers;
-        // With concurrent versions the context is withheld, because it would replace versions that the client has not
-        // read.
+        // The context is a token that a later write sends back, to replace the versions that were read. With concurrent
+        // versions it is withheld, because the response shows only one of them.
         if (found.Versions.Count > 1)
         {
             headers[HeaderNames.Conflicts] = (found.Versions.Count - 1).ToString(CultureInfo.InvariantCulture);
@@ -249,7 +249,8 @@ internal static class LeaderlessRowEndpoint
 
     private static void SetHeaders(Call call, int status, ReplicaCount replicas, bool hadFullQuorums)
     {
-        // A sloppy write that has reached fewer replicas than its quorum gets 202.
+        // A sloppy write may succeed with fewer replicas than its quorum, and then gets 202. Stand-ins are members that
+        // took the write in place of unreachable replicas.
         call.SetHeaders(hadFullQuorums ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
         call.Response.Headers[HeaderNames.Copies] = string.Create(
             CultureInfo.InvariantCulture,

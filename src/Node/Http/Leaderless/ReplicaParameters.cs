@@ -4,7 +4,11 @@ using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary>Reads the headers and parameters of requests for tables without a leader.</summary>
+/// <summary>
+/// Parses the headers and parameters that only tables without a leader have: the quorums for writes (<c>W</c>) and
+/// reads (<c>R</c>), whether fewer replicas will do when others are down (<c>Sloppy</c>), and which concurrent versions
+/// a write replaces (<c>Resolve</c>).
+/// </summary>
 internal static class ReplicaParameters
 {
     /// <summary>Parses one option into <paramref name="options"/>.</summary>

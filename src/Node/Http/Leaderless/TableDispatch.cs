@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal delegate ValueTask LeaderlessHandler(Call call, Table table);
 
 /// <summary>
-/// Dispatches a request for rows by the kind of its table: with a leader, without one, or shared with a home at another
-/// site.
+/// Dispatches a request for rows by the kind of its table: with a leader, without one, or shared with other clusters
+/// (sites). In a shared table, a row may be writable at only one site, its home.
 /// </summary>
 /// <remarks>
 /// This node's table definitions decide, but they may be behind: a table may have been created a moment ago. So in two

@@ -7,8 +7,9 @@ using RaftCluster.Node.Replication.Leaderless;
 namespace RaftCluster.Node.Http.Leaderless;
 
 /// <summary>
-/// The HTTP handlers for placed tables, whose rows are split into partitions that are each stored on some of the
-/// members. They report those owners, pause partition moves, and load the rows of a backup.
+/// The HTTP handlers for placed tables: tables without a leader whose rows are split into partitions, each of which is
+/// stored on only some members. Those are its owners, which the API calls holders. A move gives a partition to other
+/// owners. The handlers report the owners, pause the moves, and load the rows of a backup.
 /// </summary>
 internal static class TablePlacement
 {

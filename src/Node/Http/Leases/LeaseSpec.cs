@@ -8,7 +8,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Leases;
 
-/// <summary>Describes <c>/v1/leases</c>.</summary>
+/// <summary>Describes <c>/v1/leases</c> for the OpenAPI document.</summary>
 internal static class LeaseSpec
 {
     private static readonly Parameter _id = InPath("id", Long, "The lease's id.");

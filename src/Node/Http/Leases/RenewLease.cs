@@ -19,7 +19,10 @@ internal static class RenewLease
         return problem is not null ? call.RejectAsync(problem) : LeaseRequests.KeepAliveAsync(call, id);
     }
 
-    /// <summary>The TTL that a renewal gives the lease; none if this node does not know the lease.</summary>
+    /// <summary>
+    /// The lease's stored TTL; empty if this node does not know the lease. A renewal can't change the TTL, so
+    /// <see cref="UnreadBody"/> rejects a body that names any other.
+    /// </summary>
     public static (string Name, string Value)[] SettingsOf(Call call)
     {
         using var rows = call.ReadRows();

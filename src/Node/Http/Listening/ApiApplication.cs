@@ -39,6 +39,7 @@ internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<
 /// <param name="features">The server's features of the first request.</param>
 internal sealed class ServedContext(IFeatureCollection features)
 {
+    // Counts the connection's requests and their memory. Null if the connection is not tracked.
     private readonly TrackedConnection? _connection = features.Get<TrackedConnection>();
     private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
@@ -46,8 +47,8 @@ internal sealed class ServedContext(IFeatureCollection features)
     public DefaultHttpContext Http { get; } = new(features);
 
     /// <summary>
-    /// Whether the request needs a reservation before it may run: its connection has more requests than reserved slots,
-    /// or the port is crowded and the connection counts against no caller's share yet.
+    /// Whether the request must reserve resources before it may run. Either its connection has more concurrent requests
+    /// than it has memory for, or the port is nearly full and the connection is not yet charged to any caller.
     /// </summary>
     public bool LacksSlot => _connection is { LacksRequestMemory: true } or { LacksOwner: true };
 

@@ -126,8 +126,9 @@ internal sealed class ApiListener : IDisposable
         // Pings detect dead connections, because an etcd client's streams may be idle for days.
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromMinutes(1);
         kestrel.Limits.Http2.KeepAlivePingTimeout = TimeSpan.FromMinutes(1);
-        // The budget of unread input bounds a connection. If its window did, uploads that wait for memory would use it
-        // up, and stop those that hold the memory.
+        // The connection's flow control window is practically unlimited, because MeteredInput bounds its memory. With a
+        // small window, uploads that wait for memory could fill it. The uploads that hold the memory could then never
+        // finish.
         kestrel.Limits.Http2.InitialConnectionWindowSize = 1 << 30;
         kestrel.Limits.Http2.InitialStreamWindowSize = BodyReceiver.StreamWindow;
         return kestrel;

@@ -5,48 +5,57 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Hides from the server those DATA frames of an HTTP/2 connection that arrive long after their request has ended.
+/// Works around a limit of Kestrel (the server): keeps it from closing an HTTP/2 connection when a part of a request's
+/// body (a DATA frame) arrives long after that request has ended. The connection's input filter calls
+/// <see cref="Hide"/> on the received bytes before each of Kestrel's reads.
 /// </summary>
 /// <remarks>
-/// A client may still be sending a body when its request is rejected, and RFC 9113 (5.1) says to ignore those frames.
-/// Kestrel does so only for 5 seconds, and then ends the whole connection with <c>STREAM_CLOSED</c>. A connection that
-/// waits for memory can take longer than that.
+/// Example: a client uploads a large body, and the node rejects the request at once. The rest of the body is already on
+/// its way, and the connection stops reading for 10 seconds because memory is short. RFC 9113 (5.1) says to ignore
+/// those frames. But Kestrel forgets an ended request after 5 seconds. It then closes the connection with
+/// <c>STREAM_CLOSED</c>, which fails all other requests on it.
 /// <para>
-/// Bytes can't be removed from the server's input. So a late frame gets a kind that HTTP/2 does not define, which every
-/// server must skip. But the client has counted it against the connection's flow control window, and the server returns
-/// only DATA to that window. So <paramref name="refund"/> returns its length.
+/// Bytes can't be removed from Kestrel's input. So the type byte of a late frame is overwritten with a type that HTTP/2
+/// does not define, which every server must skip.
 /// </para>
 /// </remarks>
-/// <param name="unread">Knows which requests are still open.</param>
+/// <param name="unread">Knows which streams (requests) are still open.</param>
+/// <param name="refund">
+/// Tells the client that it may send that many more bytes (flow control). Kestrel does that only for DATA frames, so
+/// without this the client would soon stop sending.
+/// </param>
 internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProvider time)
 {
     /// <summary>
-    /// How far one call looks. The server takes no more with one read, and all frames beyond that would be inspected
+    /// How many bytes one call inspects. Kestrel consumes no more in one read, so any further frames would be inspected
     /// again for each read.
     /// </summary>
     private const int MaxScanLength = 4 << 10;
 
-    /// <summary>Well below Kestrel's 5 seconds.</summary>
-    private static readonly TimeSpan _markInterval = TimeSpan.FromSeconds(2);
+    /// <summary>
+    /// How often <c>_newestOldStream</c> advances. A stream counts as old after at most this time, which is well below
+    /// Kestrel's 5 seconds.
+    /// </summary>
+    private static readonly TimeSpan _agingInterval = TimeSpan.FromSeconds(2);
 
-    // The newest stream at the last mark. Later streams are too young to be forgotten, and are left to the server,
-    // which frees a stream sooner if it sees its last frame.
-    private int _markedStream;
-    private long _markedAt = time.GetTimestamp();
+    // Stream ids rise, and those up to this one count as old. Only old streams have frames hidden. Kestrel still
+    // remembers the younger ones, and frees such a stream sooner if it sees its last frame.
+    private int _newestOldStream;
+    private long _lastAgedAt = time.GetTimestamp();
 
     /// <summary>Changes the kind of each late frame, in place.</summary>
     /// <param name="frames">What the server is about to read. It begins with a frame.</param>
-    /// <param name="newestStream">The newest stream that the server has read before.</param>
+    /// <param name="newestStream">The highest stream id that the server has seen so far.</param>
     /// <returns>
     /// How many of the bytes the server may read: those of the inspected frames. That leaves out an incomplete header,
     /// whose frame may be late too.
     /// </returns>
     public long Hide(ReadOnlySequence<byte> frames, int newestStream)
     {
-        if (time.GetElapsedTime(_markedAt) >= _markInterval)
+        if (time.GetElapsedTime(_lastAgedAt) >= _agingInterval)
         {
-            _markedStream = newestStream;
-            _markedAt = time.GetTimestamp();
+            _newestOldStream = newestStream;
+            _lastAgedAt = time.GetTimestamp();
         }
 
         var inspected = 0L;
@@ -55,6 +64,7 @@ internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProv
             var header = Http2FrameHeader.Read(frames);
             if (header.Kind == Http2FrameKind.Data && IsLate(header.Stream))
             {
+                // The input is read-only only by its type: this writes into the connection's receive buffer.
                 var kind = MemoryMarshal.AsMemory(frames.Slice(Http2FrameHeader.KindOffset).First);
                 kind.Span[0] = (byte)Http2FrameKind.Undefined;
                 refund.Add(header.PayloadLength);
@@ -69,5 +79,5 @@ internal sealed class LateData(UnreadBytes unread, WindowRefund refund, TimeProv
     }
 
     // Only odd streams are requests. Data on any other is an error, which the server reports.
-    private bool IsLate(int stream) => stream <= _markedStream && int.IsOddInteger(stream) && !unread.IsOpen(stream);
+    private bool IsLate(int stream) => stream <= _newestOldStream && int.IsOddInteger(stream) && !unread.IsOpen(stream);
 }

@@ -5,9 +5,15 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Meters the input of an HTTP/2 connection. When the budget has no memory for its unread bytes, the connection
-/// receives nothing until its requests have read some. So it blocks only itself, and a request that reads always makes
-/// progress.
+/// Sits between the socket and Kestrel (the server) on an HTTP/2 connection, and charges the memory budget for the
+/// headers and bodies that Kestrel has buffered for requests. When the budget is used up, the connection receives
+/// nothing until its requests have read some of those bytes. So it blocks only itself, and a request that reads always
+/// makes progress.
+/// <para>
+/// For each of Kestrel's reads, the base class calls <see cref="ReserveAsync"/> (wait for memory), then
+/// <see cref="Admit"/> (choose the bytes to pass on), and then <see cref="Count"/> (record what Kestrel has consumed).
+/// A read may end anywhere within a frame, so this class tracks the frame boundaries.
+/// </para>
 /// </summary>
 /// <param name="input">What the client sends.</param>
 /// <param name="unread">Counts the bytes by request.</param>
@@ -22,9 +28,13 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
     /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
     private readonly byte[] _frameStart = new byte[Http2FrameHeader.Length + 1];
 
+    // Makes the server skip body frames of requests that ended long ago, for which it would close the connection.
     private readonly LateData _lateData = new(unread, refund, time);
 
-    /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
+    /// <summary>
+    /// How many bytes of the current frame the server has consumed; 0 between frames. It starts negative, so that it
+    /// reaches 0 at the end of the preface, the fixed text before a connection's first frame.
+    /// </summary>
     private int _arrivedBytes = -Http2FrameHeader.Preface.Length;
 
     // Stream ids rise, so headers with a higher id than this one start a new request.
@@ -44,7 +54,10 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
     }
 
     /// <summary>Called before each read: waits until the budget covers the bytes that are still unread.</summary>
-    /// <remarks>It waits only between frames: one that the server has begun to read can't be hidden.</remarks>
+    /// <remarks>
+    /// It waits only between frames. A frame's request may end during the wait, and <see cref="LateData"/> can hide the
+    /// frame only if the server has not seen its header.
+    /// </remarks>
     protected override ValueTask ReserveAsync() =>
         unread.IsReserved || _arrivedBytes != 0 ? default : WaitForMemoryAsync();
 

@@ -6,8 +6,9 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Meters the input of an HTTP/1.1 connection. Memory for a long request line or long headers is reserved until their
-/// request ends. If there is none, the connection is closed, because there is no request to reject yet.
+/// Sits between the socket and Kestrel (the server) on an HTTP/1.1 connection, and charges the memory budget for a long
+/// request line or long headers, until their request ends. If the budget is used up, the connection is closed, because
+/// there is no request to reject yet.
 /// </summary>
 /// <param name="input">What the client sends.</param>
 internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)

@@ -14,7 +14,7 @@ internal sealed class MissingLengthReader(PipeReader input) : PipeReader
     /// <summary>A longer head passes unchanged, because no budget counts it yet.</summary>
     private const int MaxHeadLength = 8 << 10;
 
-    // Null until the first request was inspected.
+    // Where reads go once the first request was inspected: the input, or an amended copy of the head. Null before.
     private PipeReader? _inspected;
 
     private PipeReader Source => _inspected ?? input;
@@ -33,6 +33,10 @@ internal sealed class MissingLengthReader(PipeReader input) : PipeReader
 
     public override void Complete(Exception? exception = null) => input.Complete(exception);
 
+    /// <summary>
+    /// Reads until it knows whether the first head (request line and headers) needs a length. If so, all further reads
+    /// get the amended head instead of the input. Otherwise they get the input unchanged.
+    /// </summary>
     private async ValueTask<ReadResult> InspectAsync(CancellationToken stop)
     {
         while (true)

@@ -4,8 +4,9 @@ using System.Buffers.Binary;
 namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
-/// Returns bytes to the flow control window of an HTTP/2 connection. The server does that for the data that it reads,
-/// but not for what <see cref="LateData"/> hides from it. Without a refund, the client would soon be unable to send.
+/// Sends WINDOW_UPDATE frames for an HTTP/2 connection. A client may send only as many bytes of bodies as the server
+/// has granted (the flow control window). Kestrel grants more for the data that it reads, but not for the frames that
+/// <see cref="LateData"/> makes it skip. Without this refund, the client would soon be unable to send.
 /// </summary>
 /// <param name="wakeSender">Makes the connection's sender call <see cref="WriteTo"/>.</param>
 internal sealed class WindowRefund(Action wakeSender)

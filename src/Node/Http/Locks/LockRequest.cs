@@ -4,7 +4,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary>Parses a request to acquire a lock.</summary>
+/// <summary>
+/// Parses a request to acquire a lock. Its guards are key prefixes that only the lock's holder may write.
+/// </summary>
 internal static class LockRequest
 {
     private const string DefaultTtl = "10s";

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Locks;
 
 /// <summary>
-/// <c>DELETE /v1/locks/{name}</c> with <c>owner</c>, <c>fence</c> or <c>force=true</c>: releases a lock, and grants it
-/// to the first waiter. With <c>guard=drop</c>, its keys are no longer guarded afterwards.
+/// <c>DELETE /v1/locks/{name}</c>: releases a lock, and grants it to the first waiter. The request identifies the grant
+/// by its <c>owner</c> or its <c>fence</c> (the grant's number), or releases any with <c>force=true</c>. A lock may
+/// guard key prefixes, which only its holder can write. <c>guard=drop</c> ends that too.
 /// </summary>
 internal static class ReleaseLock
 {

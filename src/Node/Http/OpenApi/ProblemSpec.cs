@@ -7,7 +7,10 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes problems: their body, their statuses, and <c>/problems/{code}</c>.</summary>
+/// <summary>
+/// Describes error responses (problems, RFC 9457) for the OpenAPI document: their body, their statuses, and the page
+/// <c>/problems/{code}</c>.
+/// </summary>
 internal static class ProblemSpec
 {
     private static readonly Schema _code = TypeSchema.OfMember(ResponseJson.Default.ProblemDetailsBody, "code");

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Parses the locks that a writer claims to hold: <c>name;N</c>, separated by commas, where N is the fence of the
-/// writer's grant. A name is percent-encoded as in a path, so that it may contain a comma too.
+/// Parses the header <c>Raft-Fence</c>, which lists the locks that a writer claims to hold: <c>name;N</c>, separated by
+/// commas. N is the fence, a number that rises with each grant of the lock. A name is percent-encoded as in a path, so
+/// that it may contain a comma too.
 /// </summary>
 internal static class FenceList
 {

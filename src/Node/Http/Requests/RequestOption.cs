@@ -98,7 +98,7 @@ internal static class RequestOptionNames
     ];
 
     /// <summary>By the name of the query parameter: the header's, in lower case and without <c>Raft-</c>.</summary>
-    public static readonly FrozenDictionary<string, (RequestOption Term, string Header)> Parameters =
+    public static readonly FrozenDictionary<string, (RequestOption Option, string Header)> Parameters =
         ClientHeaders.ToFrozenDictionary(ParameterOf, header => (Headers[header], header));
 
     /// <summary>The query parameter that is equivalent to a header.</summary>

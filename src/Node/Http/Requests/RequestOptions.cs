@@ -106,16 +106,16 @@ internal sealed class RequestOptions : CallerOptions
     /// </summary>
     private (bool Known, Problem? Problem) SetParameter(string name, string value)
     {
-        // The table gives a parameter's option (Term), and the name of the equivalent header.
+        // The table gives a parameter's option, and the name of the equivalent header.
         if (
             !RequestOptionNames.Parameters.TryGetValue(name, out var parameter)
-            || IsLockParameter(parameter.Term, value)
+            || IsLockParameter(parameter.Option, value)
         )
         {
             return (Known: false, Problem: null);
         }
 
-        var option = parameter.Term;
+        var option = parameter.Option;
         if (option == RequestOption.Wait && Duration.TryParse(value, out var wait))
         {
             WaitParameter = wait;
@@ -194,8 +194,9 @@ internal sealed class RequestOptions : CallerOptions
     }
 
     /// <summary>
-    /// Parses the header with which another site forwards a write to the home of its rows: the site's name, and
-    /// optionally the hash of the client's original request, and the site's position.
+    /// Parses the header with which another cluster (site) forwards a write of rows that only this one may write. Its
+    /// form is <c>SITE [HASH] [POSITION]</c>. The hash is that of the client's original request. The position (claim)
+    /// is the sender's newest revision, which tells it from a cluster that runs on a copy of its disks.
     /// </summary>
     private Problem? SetSendingSite(string name, string value)
     {

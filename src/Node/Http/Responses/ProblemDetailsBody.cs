@@ -10,6 +10,8 @@ namespace RaftCluster.Node.Http;
         + "after a failed write. Sending again is safe and may help when retryable is true.",
     Name = "Problem"
 )]
+// The JSON body of every error response. [Described] supplies the texts for OpenAPI, where "With held" means that the
+// member is present for the error code "held". Null members are left out, except for Leader.
 internal sealed record ProblemDetailsBody(
     [Described(IsRelativeUrl = true)] string Type,
     string Title,

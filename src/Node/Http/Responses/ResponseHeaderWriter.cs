@@ -16,12 +16,14 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
     private long _lastRevision;
 
     /// <summary>Sets the headers on a response.</summary>
-    /// <param name="reached">The token of the revision that the request read or created.</param>
+    /// <param name="reached">The session token for the revision that the request read or created.</param>
     /// <param name="seen">
     /// The request's session token, if any. A response at an older revision (a local read, an error) must not move the
     /// session backwards, so the outgoing token is never older than the incoming one.
     /// </param>
-    /// <param name="others">What that token says of other sites, which the outgoing one repeats.</param>
+    /// <param name="others">
+    /// The part of the request's token that other clusters (sites) have issued. The outgoing token repeats it.
+    /// </param>
     /// <param name="linearizable">Whether the response was confirmed to be the newest.</param>
     public void Set(
         IHeaderDictionary headers,
@@ -31,10 +33,11 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
         bool linearizable
     )
     {
-        var text = Of(reached);
+        var text = Format(reached);
         headers[HeaderNames.Revision] = text.Revision;
         var own = seen.Revision > reached.Revision ? seen.ToString() : text.Session;
-        // A session may have begun before this cluster was a site. Such a token can't stand in a row with others.
+        // The sites' tokens are concatenated, so they must all have the same length. A token from before this cluster
+        // became a site has another length, and is sent alone.
         headers[HeaderNames.Session] = own.Length == SessionToken.SiteTextLength ? own + others?.Text : own;
         SetLeadership(headers);
         if (linearizable)
@@ -86,7 +89,7 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
         return text;
     }
 
-    private (string Revision, string Session) Of(SessionToken token)
+    private (string Revision, string Session) Format(SessionToken token)
     {
         if (_revision is { } kept && kept.Of == token)
         {
@@ -95,7 +98,8 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
 
         var (revision, session) = (token.Revision.ToString(CultureInfo.InvariantCulture), token.ToString());
 
-        // Each write has a revision of its own, so only one that comes again is worth keeping.
+        // Cache the texts only when a revision comes twice in a row. Each write has a new one, and would allocate in
+        // vain.
         if (_lastRevision == token.Revision)
         {
             _revision = new RevisionText(token, revision, session);

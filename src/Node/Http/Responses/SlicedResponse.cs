@@ -15,7 +15,8 @@ internal static class SlicedResponse
     private static readonly TimeSpan _maxWait = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Sends what was written. Then it waits for its caller's limit, and for memory if the slice ended for lack of it.
+    /// Sends one slice, and waits until the next may be written: while the caller is over its limit on read bytes, and
+    /// for memory if this slice ended for lack of it.
     /// </summary>
     /// <param name="budget">The memory of the slice.</param>
     /// <param name="canEndEarly">

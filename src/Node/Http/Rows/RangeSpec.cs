@@ -6,7 +6,10 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes the requests for a range of rows.</summary>
+/// <summary>
+/// Describes the requests for a range of rows, for the OpenAPI document. The methods whose names end in <c>InTable</c>
+/// are for the rows of any table, and the others for <c>/v1/kv</c>.
+/// </summary>
 internal static class RangeSpec
 {
     private static readonly Parameter[] _bounds =

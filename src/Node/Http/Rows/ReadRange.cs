@@ -90,7 +90,10 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         await call.EndJsonAsync($"{{\"revision\":{revision},\"count\":{count}}}");
     }
 
-    /// <summary>Sets the header, and returns the number instead if the headers are sent already.</summary>
+    /// <summary>
+    /// Reports how many rows a filter or an index has read, in a header. If the headers are already sent, it returns
+    /// the number, for the end of the body. Otherwise it returns null.
+    /// </summary>
     private static long? ReportScanned(Call call, RangeScan scan)
     {
         if (scan.Scanned is not { } rows || call.Response.HasStarted)

@@ -55,6 +55,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
                 return Leaderless.LeaderlessRowEndpoint.GetAsync(call, found!);
             }
 
+            // There is no memory for the response now: wait for it, and then read the row again.
             if (call.ReserveResponseOrReject(row.Value.Length) is { } overloaded)
             {
                 return ReadAgainWithMemoryAsync(call, row.Value.Length, overloaded);
@@ -71,7 +72,10 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
         }
     }
 
-    /// <summary>Waits without the row, so that a burst of reads holds next to no memory.</summary>
+    /// <summary>
+    /// Waits for memory, and then repeats the read. The row is not kept meanwhile, so a burst of waiting reads holds
+    /// almost no memory.
+    /// </summary>
     private async ValueTask ReadAgainWithMemoryAsync(Call call, int length, Problem overloaded) =>
         await (
             await call.WaitForResponseMemoryAsync(length, heldBytes: 0, call.MemoryWait)

@@ -11,8 +11,12 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// The HTTP implementation of <see cref="IHomeChannel"/>: it sends a client's request to the home of its rows (the one
-/// site that may write them), and relays the response.
+/// Sends a client's request to another site, and relays the response. Sites are clusters that share a table. A row of
+/// such a table may have a home: the one site that may write it. <see cref="HomeWrite"/> decides what to send and when,
+/// and uses this class as its <see cref="IHomeChannel"/> for HTTP.
+/// <para>
+/// Each site has its own revisions and lease ids, so none of them passes between the sites unchanged.
+/// </para>
 /// </summary>
 /// <param name="row">Its row; null for a transaction or a batch.</param>
 /// <param name="body">The body to send.</param>
@@ -39,7 +43,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// </summary>
     public async ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0)
     {
-        // A site of an earlier release rejects a header with a position.
+        // The claim is this site's newest position in its log, by which the home tells it from a cluster that runs on a
+        // copy of its disks. A site of an earlier release would reject it, and gets none (the default).
         var claim = PageFeatures.Of(site.Format).Claims ? await call.Api.Sites!.GetClaimAsync(deadline.Token) : default;
         var headers = HeadersFor(site, when, claim);
         return await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
@@ -265,6 +270,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((HeaderNames.IdempotencyKey, key));
         }
 
+        // Name this site as the sender, if the home's release knows that header: "SITE [HASH] [POSITION]".
         if (PageFeatures.Of(site.Format).SenderHeader)
         {
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
@@ -298,7 +304,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     private bool IsForwardedParameter(string name)
     {
         var isLocalOption =
-            RequestOptionNames.Parameters.TryGetValue(name, out var option) && !IsForwarded(option.Term);
+            RequestOptionNames.Parameters.TryGetValue(name, out var known) && !IsForwarded(known.Option);
         var isLocalLease = row is not null && name == "lease";
         return !isLocalOption && !isLocalLease;
     }

@@ -8,8 +8,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// Detects HTTP requests for rows that have a home (the one site that may write them), and hands them to
-/// <see cref="HomeWrite"/>.
+/// Decides whether an HTTP request is served in this cluster or at another site. Sites are clusters that share a table.
+/// A row of such a table may have a home: the one site that may write it. Requests for such rows are checked here, and
+/// then handed to <see cref="HomeWrite"/>, which forwards them. All others go to the usual local handlers.
 /// </summary>
 internal static class HomeRequest
 {
@@ -110,7 +111,7 @@ internal static class HomeRequest
             return call.RejectAsync(overQuota);
         }
 
-        // The keys are null if no item has an idempotency key. A limited caller is one that may use only some rows.
+        // These are the items' idempotency keys; null if no item has one. A limited caller may use only some rows.
         var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
             keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;

@@ -7,8 +7,8 @@ using RaftCluster.Node.Api;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// The HTTP response of another site to a request that <see cref="HomeChannel"/> sent there, with what was parsed from
-/// it.
+/// The parsed HTTP response of another cluster (site) to a request that <see cref="HomeChannel"/> has forwarded there.
+/// That site is the home of the request's rows: the only one that may write them.
 /// </summary>
 /// <param name="Outcome">The outcome of the request.</param>
 /// <param name="Why">The outcome in words, for error messages.</param>

@@ -3,7 +3,11 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>The HTTP handlers that read the versions of a shared table's row, and resolve its conflict.</summary>
+/// <summary>
+/// The HTTP handlers for conflicts in a table that several clusters share. Concurrent writes at two clusters leave a
+/// row with several versions. A client reads them all, with a token that identifies them (the context). It resolves the
+/// conflict with a write that sends this context back.
+/// </summary>
 internal static class SharedRow
 {
     /// <summary>

@@ -8,13 +8,14 @@ using RaftCluster.Node.Replication.Sites;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>GET /v1/sites/{name}/changes</c>: the link of the site of this name pulls a page from this one. It identifies
-/// itself by its current <c>id</c>, and by its first one, the <c>lineage</c>. The request has two forms:
+/// <c>GET /v1/sites/{name}/changes</c>: replication between sites, which are clusters that share tables. The site in
+/// the path calls this to pull one page of changes from this cluster. It identifies itself by its current <c>id</c>,
+/// and by its first id, the <c>lineage</c>, which a restore from a backup keeps. The request has two forms:
 /// <list type="bullet">
 /// <item><c>from=REVISION</c> reads the change log, and waits for changes as long as <c>wait</c> allows.</item>
 /// <item>
-/// <c>copy=TABLE&amp;at=REVISION&amp;after=BOOKMARK</c> reads a table's next page. With <c>digest</c> it returns only a
-/// hash of that page's rows.
+/// <c>copy=TABLE&amp;at=REVISION&amp;after=BOOKMARK</c> reads a table's next page of rows. The bookmark says where the
+/// previous page ended. With <c>digest</c> it returns only a hash of the page's rows.
 /// </item>
 /// </list>
 /// </summary>
@@ -65,9 +66,9 @@ internal static class SiteFeed
     }
 
     /// <summary>
-    /// Reads the parameters of <c>Accept</c>: the newest page format that the other site accepts, the id of the list of
-    /// shared tables that it has cached, which then need not be sent again, and its options. Older sites
-    /// send none of them.
+    /// Reads the parameters of <c>Accept</c>, none of which older sites send. <c>format</c> is the newest page format
+    /// that the other site accepts. <c>list</c> identifies the list of shared tables that it has cached, which need not
+    /// be sent again. <c>deltas</c>, <c>echo</c> and <c>at</c> are its <c>PageOptions</c>.
     /// </summary>
     private static (byte Format, ulong? List, PageOptions Options) AcceptedBy(Call call)
     {

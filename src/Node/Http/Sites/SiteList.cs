@@ -9,7 +9,9 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
-/// <c>GET /v1/sites</c>: lists the other sites, and how far each has been replicated. The leader serves it.
+/// <c>GET /v1/sites</c>: lists the other sites (clusters that share tables with this one), and how far each has been
+/// replicated. The leader serves it. A link is the leader's task that pulls one site's changes. A comparison checks
+/// that site's rows against the local ones, and repairs what is missing. Comparisons are numbered by their round.
 /// </summary>
 internal static class SiteList
 {

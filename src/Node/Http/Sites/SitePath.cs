@@ -4,7 +4,7 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>The paths of the requests about sites.</summary>
+/// <summary>The paths of the requests about sites: other clusters that share tables with this one.</summary>
 internal static class SitePath
 {
     /// <summary>The prefix of all paths that name a site.</summary>

@@ -82,7 +82,11 @@ internal static class Transact
         return mustWaitForMemory ? WriteWhenMemoryIsFreeAsync(call, result) : WriteNowAsync(call, result, view);
     }
 
-    /// <summary>Waits for what the session has seen at other sites, and notes what the response covers.</summary>
+    /// <summary>
+    /// For tables that are shared with other clusters (sites): waits until the writes that the client's session saw
+    /// there have been replicated here. If the client asked to see all writes and some may be missing, it also sets
+    /// <c>Covers</c>, which the response reports in a header.
+    /// </summary>
     private static ValueTask<Problem?> WaitForOtherSitesAsync(Call call, TransactionInput input)
     {
         call.OnlyReads = TransactionQuery.AppliesTo(call, input);
