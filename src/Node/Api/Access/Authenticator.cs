@@ -219,9 +219,13 @@ internal sealed class Authenticator(
         return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
     }
 
-    /// <summary>Where users sign in, an unknown token is often a provider's access token in another form.</summary>
+    /// <summary>
+    /// The error for an unknown token. If the cluster accepts JWTs, the token is often an identity provider's access
+    /// token in another form, and the message says so.
+    /// </summary>
     private Problem Unknown(string token)
     {
+        // An encrypted JWT has five parts, and starts like any JSON object in base64.
         if (token is ['e', 'y', ..] && token.AsSpan().Count('.') == 4)
         {
             return Unauthenticated("the token is an encrypted JWT: have the provider sign it without encryption");

@@ -41,7 +41,8 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? Enter(Caller caller, RequestKind kind, out CallerAccount? account, bool isShort = false)
     {
-        // A user whose tabs and devices hold all slots with their feeds must still be able to save.
+        // A signed-in user's feeds may use up the limit on open requests. Short requests may exceed it by an eighth, so
+        // that the user can still write.
         var spareSlots = isShort && caller.Issuer is not null ? (caller.Limits.Open ?? 0) / 8 : 0;
         Problem? rejection;
         // TryEnter returns false only if a sweep has just removed the account. Then look it up again.

@@ -13,9 +13,9 @@ namespace RaftCluster.Node.Api;
 internal sealed record PasswordSalt(string Salt, int Rounds);
 
 /// <summary>
-/// Derives token secrets from passwords that people chose. Such a password could be guessed, so each derivation is
-/// expensive, and a node runs one at a time. Later requests carry the derived secret, which is as quick to check as any
-/// other.
+/// Derives token secrets from passwords that people chose, for the users of etcd's API. Such a password could be
+/// guessed, so each derivation is expensive, and a node runs one at a time. Later requests carry the derived secret,
+/// which is as quick to check as any other.
 /// </summary>
 /// <param name="time">Measures how long an attempt has waited.</param>
 internal sealed class Passwords(TimeProvider time)

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Adds what a token's roles permit to the token's own rights.</summary>
+/// <summary>
+/// Adds what a token's roles permit to the token's own rights. Roles come from etcd's API, and each permits reading or
+/// writing some key ranges of the table <c>kv</c>. A scope is a table or a key range to which a caller is limited.
+/// </summary>
 internal static class RoleRights
 {
     /// <summary>

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The rights of a token of the role <c>site</c>, which is named after the site that presents it. Such a token may read
-/// the changes for that site, and write the rows that the site forwards to their home. Each method returns the
-/// effective caller for one kind of request, or null if the token has no access.
+/// The rights of another site: a cluster that shares tables with this one. Its token has the role <c>site</c> and that
+/// site's name. It may read the changes of the shared tables. It may also write their rows, because a site forwards its
+/// clients' writes of rows that only this cluster may write. Each method returns the effective caller for one kind of
+/// request, or null if the token has no access.
 /// </summary>
 internal static class SiteRights
 {

@@ -9,8 +9,9 @@ namespace RaftCluster.Node.Api;
 internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
 
 /// <summary>
-/// Rejects the writes of a signed-in user that would take a scope beyond the <c>maxBytes</c> of its rule. The leader
-/// checks before it proposes, so no entry depends on an issuer. Thread-safe.
+/// Enforces the storage quotas of users who sign in with a JWT. A rule of their identity provider can give each user a
+/// scope, such as <c>notes/ada/</c>, with a limit of <c>maxBytes</c>. A write that would exceed it is rejected. The
+/// leader checks that before it proposes, so the state machine needs to know nothing of these rules. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A scope is counted once, and each admitted write is then added by the most that it can store. The scope is counted
@@ -50,6 +51,7 @@ internal sealed class StoredBytes
         using var rows = request.ReadRows();
         foreach (var ofScope in growths.GroupBy(growth => QuotaOf(request, growth.Table, growth.Key)))
         {
+            // Skip rows without a quota, and writes that add nothing to what they replace.
             if (ofScope.Key is not { } quota || ofScope.Sum(growth => growth.Over(rows)) is not (> 0 and var bytes))
             {
                 continue;
@@ -76,7 +78,10 @@ internal sealed class StoredBytes
         return reservation.Rejection;
     }
 
-    /// <summary>Rules add up, so the highest limit among a row's scopes counts. Null if one has no limit.</summary>
+    /// <summary>
+    /// The quota for a row. Of several scopes that contain it, the most generous counts, and <c>Quotas</c> lists that
+    /// one first. Null if there is no limit.
+    /// </summary>
     private static ScopeQuota? QuotaOf(RequestContext request, string table, ReadOnlyMemory<byte> key) =>
         request.Caller?.Quotas.FirstOrDefault(one => one.Scope.Covers(table, key.Span)) is { MaxBytes: not null } quota
             ? quota
@@ -108,19 +113,21 @@ internal sealed class StoredBytes
 
         public void Add(Action settle) => _settle += settle;
 
-        /// <summary>Gives back what was added so far.</summary>
+        /// <summary>Ends the reservation. Its bytes stay in the estimate until the scope is counted again.</summary>
         public void Release() => Interlocked.Exchange(ref _settle, null)?.Invoke();
 
         public void Dispose() => Release();
     }
 
+    /// <summary>The estimated size of one scope: its last count, plus the writes that were admitted since.</summary>
     private sealed class Usage
     {
         private readonly Lock _gate = new();
         private KnownSize _counted;
         private long _countedAt;
 
-        // Another leader's writes are in no estimate here.
+        // The Raft term of the count; -1 before the first. A new term needs a new count, because the estimate lacks the
+        // writes of other leaders.
         private long _countedInTerm = -1;
 
         // The bytes of writes that have ended since the count, and of those in progress.

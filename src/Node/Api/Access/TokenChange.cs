@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Changes a token's limits and what it may not use. Its secret and its rights stay.</summary>
+/// <summary>
+/// The write behind <c>PATCH /v1/tokens/{name}</c>: changes a token's rate limits, and the parts of the API that it may
+/// not use. Its secret and its rights stay.
+/// </summary>
 /// <param name="patch">A validated merge patch for its row.</param>
 internal sealed class TokenChange(string name, byte[] patch) : Write
 {
@@ -22,7 +25,7 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
 
         // The state machine merges, so a concurrent change of the secret or of another limit is not undone.
         var merge = Transaction.Of(new Operation.Patch(SystemTables.Tokens, _key, patch, MustExist: true));
-        // The format keeps the entry from being proposed while a member does not know limits.
+        // An entry of this format is rejected while any member runs a version that does not know limits.
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfCallerLimits, merge));
     }
 

@@ -64,8 +64,9 @@ internal static class BatchWrite
     /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
-        // Raise the state version now if an item needs that (0: none does). Otherwise that item would wait for the
-        // raise, and later items would overtake it. If this fails, each such item gets its own error.
+        // An item may need a newer entry format than the cluster uses so far, its state version (0: none does). Raise
+        // that now. Otherwise the item would wait for the raise, and later items would overtake it. If this fails, each
+        // such item gets its own error.
         var neededVersion = items.Max(item => item.OldestVersion);
         if (neededVersion > 0)
         {
@@ -74,9 +75,10 @@ internal static class BatchWrite
 
         var decisions = new Task<Decision>[items.Length];
 
-        // A merged row of a shared table may have at most MaxItems elements. A patch is checked against the stored row,
-        // which lacks what the batch's unapplied items add. So count their bytes for each row, and let a patch wait for
-        // them once they exceed a quarter of that limit. Bytes will do, because an element takes at least one.
+        // In a table that clusters share and merge column by column, a row's sets and maps may have at most MaxItems
+        // elements. A patch is checked against the stored row, which lacks what the batch's unapplied items add. So
+        // count their bytes for each row, and let a patch wait for them once they exceed a quarter of that limit. Bytes
+        // will do, because an element takes at least one.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {

@@ -3,9 +3,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Counts the bytes that proposed but unapplied items of a batch may add to merged rows of shared tables.
-/// <see cref="SharedLimits"/> checks a patch against the stored row, and can't see those bytes. So a patch must wait
-/// for the earlier items once they add too much.
+/// Keeps a batch from growing a row beyond its size limit. In a table that clusters share and merge column by column,
+/// <see cref="SharedLimits"/> limits the elements of a row's sets and maps. It checks a patch against the stored row,
+/// and so misses what earlier items of the batch add, which are proposed but not yet applied. This class counts the
+/// bytes of those items for each row, and tells <see cref="BatchWrite"/> when a patch must wait for them.
 /// </summary>
 /// <param name="maximumBytes">How many bytes of such items may be unapplied before a patch.</param>
 internal sealed class PendingGrowth(NodeServices node, long maximumBytes)

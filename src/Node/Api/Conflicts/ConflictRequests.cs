@@ -29,12 +29,14 @@ internal static class ConflictRequests
             return;
         }
 
+        // Wait until the writes that the client's session saw at other sites have been replicated here.
         if (await request.Node.SiteWaits.WaitAsync(request, [name]) is { } late)
         {
             await request.RejectAsync(late);
             return;
         }
 
+        // Covers becomes a response header, which warns a client that asked for all writes that some may be missing.
         request.Covers = Coverage.AsksForAllWrites(request) ? Coverage.Of(request, name, mayGoToHome: false) : null;
         var table = RequestRouter.Find(request.Node, name);
         if (CheckTable(request, name, table) is not null)

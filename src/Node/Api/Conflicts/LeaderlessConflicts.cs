@@ -6,7 +6,8 @@ using RaftCluster.Node.Replication.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Converts the versions of rows of tables without a leader to the form that responses about conflicts use.
+/// Reads the conflicts of a table without a leader: rows that concurrent writes have left with several versions. It
+/// converts them to the form that responses use, which is the same as for shared tables.
 /// </summary>
 internal static class LeaderlessConflicts
 {
@@ -50,7 +51,8 @@ internal static class LeaderlessConflicts
 
         VersionView ToVersionView(RowView version)
         {
-            // In a table without a leader, a version's revision is its time, so this id is its stamp.
+            // In such a table, a version's revision is the time of its write. With the writer's id (origin), it is
+            // unique.
             var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
             return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? ttlIfPermanent };
         }

@@ -7,8 +7,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Reads the conflicts of a shared table: versions that lost to a later write, and concurrent versions that are still
-/// open.
+/// Reads the conflicts of a table that several clusters (sites) share. Concurrent writes at two sites give a row two
+/// versions. Either a rule discards one, which stays readable as a lost version, or both stay live until a client
+/// replaces them. Such a conflict is open. The client's write names the versions by a token, the context.
 /// </summary>
 internal static class SharedConflicts
 {
@@ -81,7 +82,9 @@ internal static class SharedConflicts
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts omits the winning version, unless the conflict is still open.
         var live = isOpen || lost is null ? versions.Versions : [];
-        // A context must fit into a header. It only selects among the row's versions, so their stamps are enough.
+        // The context is normally the row's version vector (Seen), with one entry for each writer (origin). It must fit
+        // into a header. So with too many writers it lists only the live versions' writes, which is enough to name
+        // them.
         var context =
             versions.Seen.Origins.Length <= MaxOriginsInContext
                 ? versions.Seen

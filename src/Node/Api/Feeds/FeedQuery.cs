@@ -129,8 +129,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     }
 
     /// <summary>
-    /// Clients follow the table of locks from the fence that they were given. A fence is the revision of its grant,
-    /// plus an offset that is far beyond every revision after a restore or a recovery. This removes the offset.
+    /// Converts a fence (the number of a lock's grant) to a revision, because clients follow the table of locks from
+    /// the fence that they were given. Normally the two are equal. After a restore or a recovery, fences get an offset
+    /// that is far beyond every revision, which this removes.
     /// </summary>
     private static long RevisionOfFence(IStateMachine store, long fence)
     {

@@ -8,9 +8,17 @@ using RaftCluster.StateMachine.Indexes;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Builds indexes, and sweeps the entries that clears have left, while this node leads. It proposes one step at a time,
-/// so another write waits for one step at most. A build stores its progress, and a new leader continues it. A sweep
-/// starts again, which costs little because it writes only what it removes.
+/// The leader's background loop for secondary indexes. An index has one entry for each row of its table. The loop does
+/// two jobs, in short steps that each go through the Raft log, so that another write waits for one step at most.
+/// <para>
+/// A build adds the entries of the rows that existed before the index. Its progress is stored in the index
+/// (<c>Next</c>), so a new leader continues it.
+/// </para>
+/// <para>
+/// A sweep removes stale entries. A large range delete removes its rows at once, leaves their entries behind, and
+/// records its revision in the index's <c>StaleAt</c>. That is 0 when no sweep is needed. A sweep's progress is only in
+/// memory, so a new leader starts it again. That costs little, because a sweep writes only what it removes.
+/// </para>
 /// </summary>
 internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
 {
@@ -22,7 +30,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
-    // By the index's id: for which clear its sweep began, and the next entry.
+    // The sweeps in progress, by the id of their index.
     private Dictionary<long, Sweep> _sweeps = [];
 
     public void Start() =>
@@ -42,16 +50,22 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         Dictionary<long, Sweep> sweeps = [];
         foreach (var (table, index) in FindUnfinished())
         {
-            // Even the first row of a scan may lie behind any number of removed ones.
+            // Move to a thread for long reads at once: even the first row may follow any number of removed ones.
             var pace = new Pace(node.LongReads);
             await pace.YieldAsync(cancellation);
             var sweep = _sweeps.GetValueOrDefault(index.Id) ?? new Sweep(index.StaleAt, Next: default);
             var step =
-                index.State == IndexState.Building ? ReadBuild(table, index) : ReadSweep(table, index, ref sweep);
+                index.State == IndexState.Building
+                    ? NextBuildStep(table, index)
+                    : NextSweepStep(table, index, ref sweep);
             await pace.EndAsync();
+
+            // A step of a sweep that has found nothing to remove needs no log entry, unless it ends the sweep.
             if (step is { Keys.IsEmpty: true, IsLast: false } || await ProposeAsync(step, cancellation))
             {
                 hasProgress = true;
+
+                // Remember where an unfinished sweep continues. After a failed step, it starts from the beginning.
                 if (step is { StaleAt: > 0, IsLast: false })
                 {
                     sweeps[index.Id] = sweep;
@@ -93,7 +107,10 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         ];
     }
 
-    private Operation.StepIndex ReadBuild(string table, TableIndex index)
+    /// <summary>
+    /// Collects the keys of the next rows that need an entry. A step with <c>StaleAt</c> 0 is one of a build.
+    /// </summary>
+    private Operation.StepIndex NextBuildStep(string table, TableIndex index)
     {
         using var rows = node.Store.Read();
         var keys = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
@@ -112,7 +129,11 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         return new(table, index.Id, StaleAt: 0, keys.ToImmutable(), IsLast: true);
     }
 
-    private Operation.StepIndex ReadSweep(string table, TableIndex index, ref Sweep sweep)
+    /// <summary>
+    /// Reads the next entries, collects those that no longer match their row, and advances <paramref name="sweep"/>. An
+    /// entry's value is the key of its row.
+    /// </summary>
+    private Operation.StepIndex NextSweepStep(string table, TableIndex index, ref Sweep sweep)
     {
         using var rows = node.Store.Read();
         var revision = rows.Position.Revision;
@@ -137,7 +158,9 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         return new(table, index.Id, sweep.StaleAt, stale.ToImmutable(), IsLast: true);
     }
 
-    /// <summary>A build waits while a disk is low.</summary>
+    /// <summary>
+    /// Proposes a step, and returns whether it was applied. A build's steps fail while a disk is low.
+    /// </summary>
     private async Task<bool> ProposeAsync(Operation.StepIndex step, CancellationToken cancellation)
     {
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of(step));
@@ -145,5 +168,6 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
             && await node.Consensus.ProposeAsync(transaction, Durability.Quorum, cancellation) is Proposal.Done;
     }
 
+    /// <summary>The index's <c>StaleAt</c> when the sweep began, and the key of the next entry to examine.</summary>
     private sealed record Sweep(long StaleAt, ReadOnlyMemory<byte> Next);
 }

@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The errors about indexes. A check returns null if it passes.</summary>
+/// <summary>
+/// Validates requests that involve a table's secondary indexes, and builds their errors. A check returns null if it
+/// passes.
+/// </summary>
 internal static class IndexChecks
 {
     public static Problem? CheckName(string name) =>
@@ -16,7 +19,10 @@ internal static class IndexChecks
     public static Problem Absent(string table, string name) =>
         new(ProblemCode.NoSuchIndex, $"the table '{table}' has no index '{name}'", "index");
 
-    /// <summary>Tells nothing of the other row, which the caller may have no right to read.</summary>
+    /// <summary>
+    /// The error for a write that violates a unique index. It names only the index, because the caller may have no
+    /// right to read the other row.
+    /// </summary>
     public static Problem Violated(Outcome.Failed failed) =>
         new(
             ProblemCode.UniqueViolation,

@@ -6,7 +6,7 @@ using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Creates an index, or drops one if the operation names no columns.</summary>
+/// <summary>Creates a secondary index of a table, or drops one if the operation names no columns.</summary>
 internal sealed class IndexWrite(Operation.DefineIndex define) : Write
 {
     public override Plan Prepare(RequestContext request)
@@ -23,7 +23,9 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(define)));
     }
 
-    /// <summary>The response to a definition has the index as it is now, because its build goes on.</summary>
+    /// <summary>
+    /// Builds the response. It shows the index's current state, because the build continues in the background.
+    /// </summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         using var rows = request.ReadRows();
@@ -33,6 +35,7 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
         return ((Outcome.Transacted)outcome).Results[0] switch
         {
             OperationResult.Deleted { Existed: true } => new Result.Deleted(outcome.Revision),
+            // Merged is the result of a definition. Changed is false if the index already existed.
             OperationResult.Merged defined when index is not null => new IndexFound(
                 rows.Position.Revision,
                 index,
@@ -47,15 +50,18 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
         };
     }
 
+    /// <summary>
+    /// Checks that the table with this stored definition can have such an index, and has its columns.
+    /// </summary>
     private Problem? Check(ReadOnlyMemory<byte> definition)
     {
-        if (IndexRules.CheckTable(definition, define.IsUnique) is { } kind)
+        if (IndexRules.CheckTable(definition, define.IsUnique) is { } reason)
         {
-            return new Problem(ProblemCode.TableConflict, kind, "table");
+            return new Problem(ProblemCode.TableConflict, reason, "table");
         }
 
-        return IndexRules.FindColumns(definition, define.Columns, out _) is { } column
-            ? Problem.Malformed("columns", $"columns: {column}")
+        return IndexRules.FindColumns(definition, define.Columns, out _) is { } error
+            ? Problem.Malformed("columns", $"columns: {error}")
             : null;
     }
 }
@@ -89,7 +95,10 @@ internal sealed class IndexLookup(string table, string? name) : Lookup
     }
 }
 
-/// <summary>Compares an index with all rows of its table, at one revision.</summary>
+/// <summary>
+/// Compares an index with all rows of its table, at one revision. Each row must have one entry in the index, whose
+/// value is the row's key. It counts the rows that have theirs, and then all entries. Any surplus has no row.
+/// </summary>
 internal sealed class IndexVerification(string table, string name) : GatedRead
 {
     public override async ValueTask RespondAsync(RequestContext request, IRowReader view)
@@ -128,12 +137,15 @@ internal sealed class IndexVerification(string table, string name) : GatedRead
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            // The row as readers see it, so that this does not repeat a mistake in how an index reads stored rows.
+            // Compute the expected entry from the row as clients see it, and not from its stored form as the index
+            // does. Otherwise a mistake in reading stored rows would be repeated here, and go unnoticed.
             var entry = index.EntryOf(row.Key.Span, form.ValueOf(row));
             matched += view.Get(index.Entries, entry, revision)?.Value.Span.SequenceEqual(row.Key.Span) == true ? 1 : 0;
             rows++;
         }
 
+        // StaleAt is not 0 while a large range delete has left entries that are still being removed. No read returns
+        // those, so the entries are not counted then.
         foreach (var _ in index.StaleAt == 0 ? view.Range(index.Entries, KeyRange.All, revision) : [])
         {
             if (pace.ShouldYield)
@@ -144,7 +156,6 @@ internal sealed class IndexVerification(string table, string name) : GatedRead
             entries++;
         }
 
-        // Until the sweep after a clear has ended, further entries are expected, and no read returns them.
         return new IndexVerified(
             revision,
             rows,

@@ -5,38 +5,50 @@ using RaftCluster.StateMachine.Indexes;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Finds the rows of a list through an index. The filters only narrow the entries that are read: the caller still
-/// checks every filter on every row.
+/// Finds the rows of a range read through a secondary index, for <see cref="RangeScan"/>. The query's filters only
+/// narrow the entries that are read: the caller still checks every filter on every row.
 /// </summary>
 /// <remarks>
-/// A scan continues from a position. If <c>eq</c> binds all columns, the entries are in the order of their rows' keys,
-/// and a position is a row's key, as without an index. Otherwise it is an entry's key.
+/// An index has one entry for each row. The entry's key starts with the row's encoded column values, and its value is
+/// the row's key. With an index on (city, age), the filters <c>city:eq:Oslo</c> and <c>age:gt:30</c> select the entries
+/// with the prefix Oslo whose next value is above 30.
+/// <para>
+/// A position is the key from which a scan continues, as on the next page. If every column has an <c>eq</c> filter, the
+/// entries are in the order of their rows' keys, and a position is a row's key, as without an index. Otherwise it is an
+/// entry's key.
+/// </para>
 /// </remarks>
 internal sealed class IndexScan
 {
     private readonly TableIndex _index;
     private readonly RangeQuery _query;
 
-    // The values of the leading columns that eq binds, and whether those are all.
+    // The encoded values of the leading columns that have an eq filter.
     private readonly byte[] _prefix = [];
+
+    // Whether all columns have one, so that the entries are in the order of their rows' keys.
     private readonly bool _isInKeyOrder = true;
+
+    // Whether the prefix is the complete key of the only possible entry: the index is unique, and no value is null.
     private readonly bool _isOneEntry;
 
     private IndexScan(TableIndex index, RangeQuery query, List<Operand> operands)
     {
         (_index, _query, _isOneEntry) = (index, query, index.IsUnique);
         Entries = KeyRange.All;
-        var exact = 0;
+        // Counts the filters that the range of entries enforces by itself.
+        var enforced = 0;
         foreach (var column in index.Columns)
         {
             var ofColumn = operands.FindAll(operand => operand.Column == column.Name);
             if (ofColumn.Find(static operand => operand.Comparison == Comparison.Equal) is not { } equal)
             {
+                // The first column without an eq filter ends the prefix. Its bounds, such as gt, narrow the range.
                 _isInKeyOrder = _isOneEntry = false;
-                foreach (var bound in ofColumn.Where(static operand => operand.IsBound))
+                foreach (var bound in ofColumn.Where(static operand => operand.IsRangeBound))
                 {
                     Entries = Entries.Within(RangeOf(bound));
-                    exact += bound.Ordered == bound.Value.Length ? 1 : 0;
+                    enforced += bound.SortedLength == bound.Value.Length ? 1 : 0;
                 }
 
                 break;
@@ -45,33 +57,39 @@ internal sealed class IndexScan
             _prefix = [.. _prefix, .. equal.Value];
             _isOneEntry &= !IndexValue.IsNull(equal.Value);
             Entries = KeyRange.Prefix(_prefix);
-            exact++;
+            enforced++;
         }
 
+        // StaleAt is not 0 while the index still has entries of rows that a large range delete has removed.
         IsExact =
-            exact == operands.Count && index.StaleAt == 0 && query.Range is { Start.IsEmpty: true, End.IsEmpty: true };
+            enforced == operands.Count
+            && index.StaleAt == 0
+            && query.Range is { Start.IsEmpty: true, End.IsEmpty: true };
     }
 
-    /// <summary>The table of the entries.</summary>
+    /// <summary>The system table that stores the index's entries.</summary>
     public string Table => _index.Entries;
 
-    /// <summary>The entries that the filters leave.</summary>
+    /// <summary>The range of entries that can match the filters.</summary>
     public KeyRange Entries { get; }
 
-    /// <summary>Whether each of those stands for a row that matches, so that counting needs no rows.</summary>
+    /// <summary>
+    /// Whether every entry in that range belongs to a matching row, so that a count need not read the rows.
+    /// </summary>
     public bool IsExact { get; }
 
-    /// <summary>All positions of the scan.</summary>
+    /// <summary>The range of all positions of the scan.</summary>
     public KeyRange Positions => _isInKeyOrder ? _query.Range : Entries;
 
-    /// <summary>The table that has rows whose keys are the positions.</summary>
+    /// <summary>The table in which a position is a key: that of the rows, or that of the entries.</summary>
     public string TableOfPositions => _isInKeyOrder ? _query.Table : Table;
 
     /// <summary>The position of the row that <see cref="Read"/> has returned last.</summary>
     public ReadOnlyMemory<byte> Position { get; private set; }
 
     /// <summary>
-    /// Chooses the index that a query names, or else one that gives the same rows in the same order as a scan.
+    /// Chooses the index that a query names. Otherwise it looks for one whose columns all have an <c>eq</c> filter,
+    /// because that gives the same rows in the same order as reading the table. It prefers a unique one.
     /// </summary>
     /// <param name="filter">The query's filters, bound to the table; null for none.</param>
     /// <param name="scan">The scan; null if the table must be read without an index.</param>
@@ -95,7 +113,7 @@ internal sealed class IndexScan
         {
             if (IndexChecks.FindReady(indexes, query.Table, name, out index) is { } problem)
             {
-                // An earlier revision stays as it is.
+                // A retry can't help a read at a fixed revision, at which the index will never be ready.
                 return problem with
                 {
                     Retryable = problem.Retryable && query.Revision is null,
@@ -106,7 +124,9 @@ internal sealed class IndexScan
         else
         {
             index = indexes
-                .Where(each => each.State == IndexState.Ready && each.Columns.All(column => IsBound(query, column)))
+                .Where(each =>
+                    each.State == IndexState.Ready && each.Columns.All(column => HasEqualFilter(query, column))
+                )
                 .MaxBy(static each => (each.IsUnique, each.Columns.Length));
         }
 
@@ -115,8 +135,8 @@ internal sealed class IndexScan
     }
 
     /// <summary>
-    /// Reads the rows at some positions. For an entry that is passed over it returns a row without a key, so that the
-    /// caller can pause in a long run of them.
+    /// Reads the rows in a range of positions. For an entry that is stale, or whose row is outside the query's keys, it
+    /// returns a placeholder with an empty key. That lets the caller pause in a long run of such entries.
     /// </summary>
     public IEnumerable<Row> Read(IRowReader view, KeyRange positions, long revision, bool descending)
     {
@@ -136,7 +156,7 @@ internal sealed class IndexScan
         }
     }
 
-    private static bool IsBound(RangeQuery query, IndexColumn column) =>
+    private static bool HasEqualFilter(RangeQuery query, IndexColumn column) =>
         query.Filters.Any(where => where.Comparison == Comparison.Equal && where.Column == column.Name);
 
     private static List<Operand> OperandsOf(RangeQuery query, RowFilter? filter) =>
@@ -145,7 +165,8 @@ internal sealed class IndexScan
                 filter?.Filters ?? [],
                 static (where, bound) =>
                 {
-                    // In a column that can't be null, eq:null means that text.
+                    // Text is set if the operand must be read as a string: in a column that can't be null, eq:null
+                    // means the text "null".
                     var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
                     return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
                 }
@@ -170,22 +191,29 @@ internal sealed class IndexScan
         return view.Range(Table, positions, revision, descending);
     }
 
-    /// <summary>The entries that may pass a bound on the column after the prefix. Null passes none.</summary>
+    /// <summary>
+    /// The entries that may satisfy a bound, such as <c>gt:30</c>, on the column after the prefix. A null value
+    /// satisfies no bound.
+    /// </summary>
     private KeyRange RangeOf(Operand bound)
     {
-        // Shortened values with the same beginning are in no order, so all of them are read.
-        var same = KeyRange.Prefix((byte[])[.. _prefix, .. bound.Value.AsSpan(0, bound.Ordered)]);
+        // A long value is encoded as its beginning and a hash. Values with the same beginning are then in no useful
+        // order, so all of them are read.
+        var same = KeyRange.Prefix((byte[])[.. _prefix, .. bound.Value.AsSpan(0, bound.SortedLength)]);
         var includesSame =
-            bound.Ordered < bound.Value.Length
+            bound.SortedLength < bound.Value.Length
             || bound.Comparison is Comparison.LessOrEqual or Comparison.GreaterOrEqual;
         return bound.Comparison is Comparison.Less or Comparison.LessOrEqual
             ? new KeyRange((byte[])[.. _prefix, .. IndexValue.AfterNull], includesSame ? same.End : same.Start)
             : new KeyRange(includesSame ? same.Start : same.End, End: default);
     }
 
-    /// <summary>A filter with its operand as an <see cref="IndexValue"/>, and the length of that which sorts.</summary>
-    private sealed record Operand(string Column, Comparison Comparison, byte[] Value, int Ordered)
+    /// <summary>
+    /// A filter whose operand is encoded by <see cref="IndexValue"/>. <c>SortedLength</c> is the length of the part
+    /// that determines its order: all of it, except for the hash of a long value.
+    /// </summary>
+    private sealed record Operand(string Column, Comparison Comparison, byte[] Value, int SortedLength)
     {
-        public bool IsBound => Comparison != Comparison.NotEqual && !IndexValue.IsNull(Value);
+        public bool IsRangeBound => Comparison != Comparison.NotEqual && !IndexValue.IsNull(Value);
     }
 }

@@ -6,13 +6,15 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions.
+/// Forwards a write to a member that stores the row. This concerns placed tables: tables without a leader whose
+/// partitions are each stored on only some members, their owners. It is needed only if the table keeps or merges
+/// concurrent versions.
 /// </summary>
 /// <remarks>
-/// A node may reuse its origin (its id as a writer) for a row only while it stores its earlier writes of that row,
-/// because a version vector takes a write to cover all earlier ones of its origin. A node that is no owner deletes the
-/// row once it has handed it to the owners, so each of its writes would need a new origin. A row can record only a
-/// limited number of origins, and would run out of them.
+/// Such a row has a version vector, which lists the latest write of each writer id (origin). A write counts as
+/// replacing all earlier ones of its origin. So a node may reuse its origin for a row only while it stores those
+/// earlier writes. A node that is no owner deletes the row once it has handed it to the owners, and would need a new
+/// origin for each write. A row can record only a limited number of origins, and would run out of them.
 /// </remarks>
 internal static class OwnerForwarding
 {

@@ -8,8 +8,9 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Serves the requests that show or change placement. A placed table splits its rows into partitions, and stores each
-/// on some of the members, its owners.
+/// Serves the operator's requests about placed tables. A placed table is a table without a leader that splits its rows
+/// into partitions, and stores each on only some members, its owners. A member's weight is its share of the partitions,
+/// and the owners of one partition are spread over zones. A move gives a partition to other owners.
 /// </summary>
 internal static class PlacementRequests
 {

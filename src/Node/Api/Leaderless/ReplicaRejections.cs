@@ -140,8 +140,9 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
-            // A row remembers a limited number of origins (writer ids), and stand-ins may fill only half of them. At
-            // the full limit, no node can add itself. At the stand-ins' limit (the next case), an owner still can.
+            // A row records a limited number of writer ids (origins). Stand-ins, the members that take a write while
+            // the row's owners are down, may use only half of them. At the full limit, no new node can write the row.
+            // At the stand-ins' limit (the next case), an owner still can.
             RowOutcome.TooManyWriters { Max: ReplicaRecord.MaxOrigins } many => new Problem(
                 ProblemCode.TooLarge,
                 $"the row was written through {many.Max} disks and stand-ins, and has no slot for another; nothing was "

@@ -280,8 +280,8 @@ internal static partial class ReplicaRowRequests
             Meter = request,
         };
 
-    // Adds what the request says about the write, and whether all nodes can read the newer form of merged rows, with
-    // branches.
+    // Adds the request's context (the versions that the write replaces) and its cancellation. Also allows branches, the
+    // newer form of merged rows that keeps each concurrent write's state, if all members can read them.
     private static RequestedWrite WithRequestOptions(RequestContext request, Table table, RequestedWrite write) =>
         write with
         {

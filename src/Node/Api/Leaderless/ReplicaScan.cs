@@ -70,8 +70,9 @@ internal sealed class ReplicaScan(
             options,
             (quorum, stop) => pages.ReadAsync(table, remaining, query.Descending, quorum, stop),
             static read => read.Refusal,
-            // OverlappingRead may fall back to fewer replicas than a session read or a bounded one needs, and then sets
-            // Covers. That header goes out with the first page, so a later page may fall back only if Covers is set.
+            // If too few replicas respond for the requested consistency, OverlappingRead may use fewer. It then sets
+            // Covers, a response header that warns of missing writes. Headers go out with the first page, so a later
+            // page may fall back only if Covers is set already.
             mayWeaken: _page is null || request.Covers is not null,
             deadline
         );

@@ -12,8 +12,9 @@ internal sealed class LeaseEnd(long id) : Write
 
     /// <summary>
     /// Builds the transaction. Access to the lease is checked here and not in <see cref="Authorize"/>, because it
-    /// depends on rows: a leader whose rows were stale catches up and calls this again before it rejects the write. The
-    /// term 0 means a revocation, which applies in any Raft term, unlike an expiry.
+    /// depends on rows: a leader whose rows were stale catches up and calls this again before it rejects the write.
+    /// <c>Term: 0</c> makes it apply in any Raft term. An expiry, in contrast, names the term of the leader that timed
+    /// it.
     /// </summary>
     public override Plan Prepare(RequestContext request) =>
         RequestAccess.CheckLeaseEnd(request, id) is { } problem

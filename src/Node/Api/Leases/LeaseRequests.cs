@@ -36,7 +36,8 @@ internal static class LeaseRequests
             );
 
     /// <summary>
-    /// Renews leases on the leader with one confirmation, and moves the deadlines of their shared rows at all sites.
+    /// Renews several leases on the leader, which confirms its leadership once for all of them. If a lease has rows
+    /// that are shared with other clusters (sites), their new expiry is replicated to those too.
     /// </summary>
     public static async Task<LeaseResponse[]> RenewAsync(NodeServices node, long[] ids, CancellationToken cancellation)
     {
@@ -51,8 +52,9 @@ internal static class LeaseRequests
         CancellationToken cancellation
     )
     {
-        // In a site, the renewal may write shared rows. After a restore or a restart, that must wait until the site
-        // knows the origin for its stamps. If that takes too long, NotLeader has the request tried again.
+        // The renewal may write shared rows, and each such write carries this site's writer id. After a restore or a
+        // restart, the site must first establish that id. If that takes too long, NotLeader has the request tried
+        // again.
         if (
             response is LeaseResponse.Alive
             && node.Sites is { } sites
@@ -62,7 +64,8 @@ internal static class LeaseRequests
             return new LeaseResponse.NotLeader();
         }
 
-        // Only an implicit lease with shared rows needs a log entry. Any other renewal is done in the leader's memory.
+        // Only a lease that a put with a TTL has created needs a log entry, and only if it has shared rows. Any other
+        // renewal is done in the leader's memory.
         if (
             response is not LeaseResponse.Alive
             || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry

@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads a lock's holder, queue and guards.</summary>
+/// <summary>
+/// Reads a lock's holder, its queue, and its guards (the key prefixes that only the holder may write).
+/// </summary>
 internal sealed class LockLookup(string name) : Lookup
 {
     public override Problem? Authorize(RequestContext request, Caller caller) =>

@@ -5,7 +5,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Checks and runs a request for a lock.</summary>
+/// <summary>
+/// Checks and runs a request to acquire a lock. A lock may have guards: key prefixes that only its holder may write.
+/// </summary>
 internal static class LockRequests
 {
     public const int MaxGuards = 16;

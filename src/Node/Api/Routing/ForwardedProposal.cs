@@ -64,6 +64,8 @@ internal abstract class ForwardedProposal
         }
 
         request.ForwardedTo = leader.Id;
+
+        // The response's session token is built from the leader's term and position, which this node may not have yet.
         foreach (var response in responses)
         {
             request.AppliedInTerm = Math.Max(request.AppliedInTerm, (response as Proposal.Done)?.Term ?? 0);
@@ -92,8 +94,10 @@ internal abstract class ForwardedProposal
 
     private bool NeedsWholeRequest(RequestContext request)
     {
-        // A follower knows SessionOrigin only once it has a write, and the leader's timeline once it has one of that
-        // leader. Until then it can neither check the request's token, nor make one for the leader's revision.
+        // A session token names a revision, with ids of the cluster (SessionOrigin) and of the leader's term (its
+        // timeline). A follower learns the first with its first write, and the second with a write of that leader.
+        // Until then it can neither check the request's token, nor make one for the leader's revision. Nor can it check
+        // a token that is ahead of its own rows (undecided).
         var leavesSessionToLeader =
             request.Node.Consensus.SessionOrigin is null
             || request.Options.IsSessionUndecided

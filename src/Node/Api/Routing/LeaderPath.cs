@@ -26,6 +26,8 @@ internal static class LeaderPath
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
+
+            // Reject a session token for a revision that the cluster has lost, as after a rollback.
             if (leads && await SessionCheck.SettleAsync(request, deadline) is { } lost)
             {
                 await request.RejectAsync(lost);

@@ -29,7 +29,8 @@ internal static class ProposalPath
         var node = request.Node;
         await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
 
-        // A follower checks the memory too, because it may forward only the transaction.
+        // Reject a write that needs too much memory. A follower checks that too, because it may forward only the
+        // encoded transaction, and not the request.
         var examined = removesMany
             ? await ExamineRemovalAsync(request, transaction, deadline)
             : WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: false);
@@ -44,7 +45,8 @@ internal static class ProposalPath
             var leads = node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                // The end of a lease may write shared rows, which needs the site's name.
+                // The end of a lease may remove rows that are shared with other clusters (sites). Such a write carries
+                // this site's identity, which must first be established after a restore or a restart.
                 if (node.Sites is { HasIdentity: false } sites && !await sites.WaitForIdentityAsync(deadline.Token))
                 {
                     return conclude(request, null, new Result.Rejected(Forwarding.TimedOut(request)));

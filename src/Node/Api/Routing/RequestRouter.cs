@@ -10,9 +10,10 @@ namespace RaftCluster.Node.Api;
 /// home of its rows, or through this cluster's Raft log.
 /// </summary>
 /// <remarks>
-/// A shared table may give each row a home, by the prefix of its key. If the home of <c>eu/</c> is site A, then site B
-/// forwards a write of <c>eu/7</c> to A. A <see cref="HomeRoute"/> says where a row's request goes: to another site,
-/// nowhere because of a <c>Rejection</c>, or with neither to this site (<c>IsLocal</c>).
+/// Sites are clusters that share a table. Such a table may give each row a home, by the prefix of its key: the one site
+/// that may write it. If the home of <c>eu/</c> is site A, then site B forwards a write of <c>eu/7</c> to A. A
+/// <see cref="HomeRoute"/> says where a row's request goes: to another site (<c>RemoteHome</c>), nowhere
+/// (<c>Rejection</c>), or to this site (<c>IsLocal</c>).
 /// </remarks>
 internal static class RequestRouter
 {
@@ -182,6 +183,11 @@ internal static class RequestRouter
         };
     }
 
+    /// <summary>
+    /// Rejects a request from a cluster that only poses as another site, because it was started on a copy of that
+    /// site's disks. The sender's log position (its claim) reveals that. While the real site is being asked about it,
+    /// the request is rejected too. Returns null if the sender is accepted.
+    /// </summary>
     private static HomeRoute? RejectedIfCopy(RequestContext request, IRowReader rows, HomeRoute route, SendingSite from)
     {
         if (SiteRow.Read(rows, from.Site) is not { } site)

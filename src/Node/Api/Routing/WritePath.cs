@@ -24,6 +24,7 @@ internal static class WritePath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
+                // Reject a session token for a revision that the cluster has lost, as after a rollback.
                 if (await SessionCheck.SettleAsync(request, deadline) is { } lost)
                 {
                     await request.RejectAsync(lost);

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The result of reading one row.</summary>
+/// <summary>
+/// The result of reading one row from this node's store. In a table that several clusters share, concurrent writes can
+/// leave a row with several versions, of which one is returned.
+/// </summary>
 /// <param name="Problem">The error; null if the read succeeded.</param>
 /// <param name="Table">The row's table; null if the read failed before the table was found.</param>
 /// <param name="Row">

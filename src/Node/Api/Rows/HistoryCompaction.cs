@@ -24,8 +24,9 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     private IReadOnlyList<string> _heldBy = [];
 
     /// <summary>
-    /// Lowers the floor, the requested oldest revision, so that the history which subscriptions hold stays. Other sites
-    /// do not hold history against a client's request, and nothing does on a low disk.
+    /// Lowers the floor (the oldest revision that stays readable), so that subscriptions keep the history which they
+    /// have not delivered yet. On a low disk the floor is not lowered. Nor is it lowered for other clusters that
+    /// replicate from this one.
     /// </summary>
     public static HeldHistory LimitByHolds(NodeServices node, IRowReader rows, long floor) =>
         HeldHistory.Of(

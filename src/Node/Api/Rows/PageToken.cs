@@ -22,7 +22,10 @@ namespace RaftCluster.Node.Api;
 /// <param name="Revision">The revision that every page shows.</param>
 /// <param name="Query">The hash of the query.</param>
 /// <param name="Key">The last key of the page.</param>
-/// <param name="Timeline">The timeline of the revision; 0 if the token names none.</param>
+/// <param name="Timeline">
+/// The random id of the leader's term that made the revision, which reveals if the revision was lost in a rollback and
+/// used again; 0 if the token names none.
+/// </param>
 internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMemory<byte> Key, ulong Timeline = 0)
 {
     private const byte Format = 1;

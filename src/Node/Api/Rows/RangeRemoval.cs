@@ -3,9 +3,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A write that removes the rows of a range in one revision. A few rows are removed one by one. Many are removed
-/// together by a <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the cluster has
-/// members of an older version, many rows are also removed one by one.
+/// A write that removes the rows of a range in one revision. A few rows are removed one by one. Many are removed in
+/// bulk, by an entry of the kind <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the
+/// cluster has members of an older version, many rows are also removed one by one.
 /// </summary>
 /// <param name="range">The keys.</param>
 internal abstract class RangeRemoval(string table, KeyRange range) : Write

@@ -35,12 +35,18 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private RowForm _form = null!;
     private RowFilter? _filter;
     private IndexScan? _index;
+
+    // The revision that is read, as the page token names it.
     private TimelinePosition _position;
+
+    // The rows examined so far; the bytes read in this slice; and the bytes skipped since the store last returned a
+    // row.
     private long _scanned;
     private long _bytesRead;
     private long _skippedBytes;
 
-    // What Skips has found for the row that the store has returned last; null if rows are filtered after they are read.
+    // The filter's verdict on the row that the store has returned last. Null if the store does not call Skips, so that
+    // Matches must apply the filter itself.
     private bool? _isAccepted;
 
     /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
@@ -72,7 +78,8 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             return rejected;
         }
 
-        // From here on the query's keys are the positions of the index.
+        // With an index, the query's range and its page tokens refer to the index's positions: the keys of either its
+        // entries or its rows.
         if (_index is not null)
         {
             _query = _query with { Range = _index.Positions };
@@ -94,7 +101,10 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
         new PageToken(_position.Revision, _query.Hash, key, _position.Timeline).ToString();
 
-    /// <summary>Rejects a page token whose revision has other rows now. The gate has waited for it.</summary>
+    /// <summary>
+    /// Rejects a page token whose revision was lost in a rollback, and now stands for other rows. The read has already
+    /// waited for this node to reach that revision.
+    /// </summary>
     private Problem? CheckPageToken(RequestContext request) =>
         _query.After is { } page
         && request.Node.SessionHistory.Check(new(page.Timeline, page.Revision), isCaughtUp: false) is { } error
@@ -108,8 +118,8 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var count = 0L;
         using (view)
         {
-            // The cheapest way that works is used: the count index, counting keys in steps, or reading each row for the
-            // filter.
+            // Use the cheapest way that works. Without a filter, the store may have a count. Else, if every key or
+            // index entry in the range matches, count those in steps. Otherwise read each row and apply the filter.
             if (Scanned is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
@@ -299,6 +309,10 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 : view.Range(_query.Table, range, revision, descending, Skips)
         );
 
+    /// <summary>
+    /// The store calls this for each row, and leaves out those for which it returns true. That saves copying the rows
+    /// which fail the filter.
+    /// </summary>
     private bool Skips(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         _isAccepted = _filter!.Accepts(value);
@@ -314,14 +328,18 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
     private ReadOnlyMemory<byte> PositionOf(Row row) => _index?.Position ?? row.Key;
 
-    /// <summary>Counts and checks a row. One without a key is an entry that the index passes over.</summary>
+    /// <summary>
+    /// Counts a row as scanned, and returns whether it passes the filter. A row with an empty key is a placeholder for
+    /// an index entry that was skipped.
+    /// </summary>
     private bool Matches(Row row)
     {
         _scanned += row.Key.IsEmpty ? 0 : 1;
         _bytesRead += _skippedBytes + row.Key.Length + row.Value.Length;
         _skippedBytes = 0;
 
-        // A filter needs no shaped row, but must not test what the caller may not read.
+        // The filter can test the stored value directly. But password hashes that the caller may not read are removed
+        // first, or a filter could reveal them.
         return !row.Key.IsEmpty
             && (_isAccepted ?? _filter?.Accepts((_form.HidesPasswords ? _form.ValueOf(row) : row.Value).Span) ?? true);
     }

@@ -10,7 +10,10 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, rowKey);
 
-    /// <summary>An empty patch is enough, because the work depends on the length of the stored row.</summary>
+    /// <summary>
+    /// A stand-in for the operation, from which the base class estimates the cost of applying it. An empty patch is
+    /// enough, because that cost depends on the length of the stored row.
+    /// </summary>
     protected override Operation RowRewrite => new Operation.Patch(TableName, rowKey, Value: default, MustExist: true);
 
     /// <summary>Validates the patch against the table's definition, and builds the transaction.</summary>
@@ -36,7 +39,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
             return Plan.Reject(Rejections.OfInput(fault));
         }
 
-        // The sets and maps of a merged row may have only so many items.
+        // In a table that clusters share and merge column by column, a row's sets and maps have a size limit.
         using var rows = request.ReadRows();
         return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MaxItems) is { } tooMany
             ? Plan.Reject(Rejections.OfInput(tooMany))

@@ -3,8 +3,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Moves a row to a new lease, and keeps its value.</summary>
-/// <param name="ttlMs">The lease's time; 0 for no lease.</param>
+/// <summary>
+/// The write behind <c>PATCH …?ttl=30m</c>: changes when a row expires, and keeps its value. A row expires with its
+/// lease, so this moves it to a new one.
+/// </summary>
+/// <param name="ttlMs">The new lease's TTL; 0 for no lease, so that the row never expires.</param>
 internal sealed class RowTouch(string table, byte[] key, long ttlMs) : TableWrite(table)
 {
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -15,7 +18,8 @@ internal sealed class RowTouch(string table, byte[] key, long ttlMs) : TableWrit
 
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
-        // Other sites would get a write of the value, which could undo their concurrent delete.
+        // Other clusters that share the table would see this as a write of the value, which could undo their concurrent
+        // delete.
         if (!found.Definition.Sites.IsEmpty)
         {
             return Plan.Reject(
@@ -38,6 +42,7 @@ internal sealed class RowTouch(string table, byte[] key, long ttlMs) : TableWrit
                 written.Version,
                 written.Lease
             ),
+            // If the caller's own precondition holds, it was the condition that the row exists that failed.
             Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 request.Options.When.Accepts(RowRevisionOf(rejected))
                     ? Rejections.Absent(rejected.Revision)

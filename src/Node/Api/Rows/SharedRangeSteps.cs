@@ -4,8 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Removes a large range of a shared table in steps. Each row leaves a tombstone, so one revision for all of them would
-/// hold up the writes of every site.
+/// Removes a large range of a table that several clusters (sites) share, in steps of one revision each. Every deleted
+/// row leaves a tombstone that is replicated, so one revision for all of them would hold up the writes of every site.
 /// </summary>
 /// <param name="range">The keys.</param>
 internal sealed class SharedRangeSteps(string table, KeyRange range)

@@ -34,7 +34,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 
     /// <summary>
     /// Returns the transaction for a follower to forward. It is empty, so that the whole request is forwarded, if the
-    /// follower does not know that the table has a leader, or if its site still awaits a new id or origin.
+    /// follower does not know that the table has a leader. So it is while a cluster that shares tables is still
+    /// establishing its identity as a writer, after a restore or a restart.
     /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         HasLeader(request) == true && request.Node.Sites?.HasIdentity != false

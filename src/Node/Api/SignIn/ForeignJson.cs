@@ -13,8 +13,9 @@ internal static partial class ForeignJson
     /// read differently.
     /// </summary>
     /// <remarks>
-    /// A provider that shortens a name can leave half of a surrogate pair. That becomes a control character, which no
-    /// subject or scope may contain. A printable one would make two different values equal.
+    /// A provider that truncates a user's name can leave half of a surrogate pair, which strict JSON rejects. It is
+    /// replaced by a control character, so that the JWT stays usable unless that value is its subject or part of a
+    /// scope. Neither may contain one. A printable replacement could make two different values equal.
     /// </remarks>
     public static JsonElement? Parse(ReadOnlySpan<byte> utf8)
     {
@@ -34,6 +35,7 @@ internal static partial class ForeignJson
     public static string? Text(this JsonElement json, string name) =>
         json.Member(name) is { ValueKind: JsonValueKind.String } text ? text.GetString() : null;
 
+    // Matches an escaped backslash or a complete surrogate pair, which both stay, or else a lone surrogate ("half").
     [GeneratedRegex(@"\\(\\|u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|(?<half>u[dD][89a-fA-F]\w\w))")]
     private static partial Regex Escapes();
 }

@@ -7,7 +7,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What an administrator specified about an identity provider.</summary>
+/// <summary>
+/// What an administrator specified about an issuer: an identity provider whose JWTs the cluster accepts. It says how to
+/// verify those JWTs, and which rights they give. A subject is a user, as the claim <c>sub</c> names it.
+/// </summary>
 /// <param name="Iss">The value of <c>iss</c> in its JWTs.</param>
 /// <param name="Audience">What <c>aud</c> must be or contain.</param>
 /// <param name="Keys">Its keys; null if they are fetched.</param>
@@ -34,6 +37,7 @@ internal sealed record IssuerDefinition(
     public const int MaxOtherAudiences = 64;
     public const int MaxLimitedSubjects = 1000;
 
+    // The members that a later release has added. See Format.
     private static readonly string[] _optionMembers = ["otherAudiences", "audienceClaim", "tokenType", "subjectLimits"];
 
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>

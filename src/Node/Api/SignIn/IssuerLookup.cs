@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads an issuer.</summary>
+/// <summary>Reads an issuer: an identity provider whose JWTs the cluster accepts.</summary>
 internal sealed class IssuerLookup(string name) : Lookup
 {
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>

@@ -29,7 +29,10 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
     /// <summary>The bytes of keys and values that each of its scopes may hold; null for no limit.</summary>
     public long? MaxBytes { get; init; }
 
-    /// <summary>Whether it needs <see cref="StateMachine.EntryFormats.OfIssuerOptions"/>.</summary>
+    /// <summary>
+    /// Whether it uses a setting that older nodes can't parse, and so must be stored with the entry format
+    /// <see cref="StateMachine.EntryFormats.OfIssuerOptions"/>.
+    /// </summary>
     public bool HasOptions { get; init; }
 
     /// <summary>Whether a JWT meets all of its conditions.</summary>

@@ -82,7 +82,10 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         return Admit(verified, snapshot, grace);
     }
 
-    /// <summary>No newer issuer or key can make an expired JWT valid, so its client must not retry.</summary>
+    /// <summary>
+    /// Reports an expired JWT as expired, whatever else was wrong with it. That rejection is final: no newer issuer or
+    /// key could make the JWT valid, so its client must not retry.
+    /// </summary>
     private JwtVerdict ExpiredOr(JwtVerdict rejection, TimeSpan grace) =>
         rejection.Rejected?.TimeOf("exp") is { } end && cluster.Clock.GetUtcNow() - grace >= end
             ? Expired(end)

@@ -69,8 +69,9 @@ internal static class JwtRights
     }
 
     /// <summary>
-    /// The scopes of some rules, in the rules' order. If they are too many, the largest rules give nothing. So whoever
-    /// can add a user to groups can't take the user's own rows away.
+    /// Fills in the rules' scope templates with the claims, in the rules' order. If that gives too many scopes, the
+    /// rules with the most scopes are dropped. So somebody who adds a user to thousands of groups can't displace the
+    /// scope of the user's own rows.
     /// </summary>
     private static List<(IssuerRule Rule, Scope Scope)> Expand(
         IEnumerable<IssuerRule> rules,
@@ -109,13 +110,19 @@ internal static class JwtRights
         return [.. expanded.SelectMany(static one => one.Scopes.Select(scope => (one.Rule, scope)))];
     }
 
+    /// <summary>
+    /// For each rate limit: the subject's own, or else the highest among the rules, or else the issuer's.
+    /// </summary>
     private static CallerLimits LimitsOf(IssuerDefinition issuer, List<IssuerRule> rules, string subject) =>
         issuer
             .SubjectLimits.GetValueOrDefault(subject, CallerLimits.None)
             .Or(rules.Aggregate(CallerLimits.None, static (highest, rule) => highest.Max(rule.Limits)))
             .Or(issuer.Limits);
 
-    /// <summary>Lists the writable scopes without a limit too, because rules add up.</summary>
+    /// <summary>
+    /// The storage quotas of the writable scopes, the most generous first; empty if none has one. Scopes without a
+    /// quota are listed too, because they lift the quota of any scope that overlaps them.
+    /// </summary>
     private static ImmutableArray<ScopeQuota> QuotasOf(List<(IssuerRule Rule, Scope Scope)> granted) =>
         granted.Exists(static one => one.Rule.MaxBytes is not null)
             ?

@@ -15,13 +15,16 @@ internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure)
     /// <summary>Whether the provider's JWKS lists nothing at all.</summary>
     public bool IsEmpty { get; init; }
 
-    /// <summary>A provider that has started without its keys is down in effect, so the known keys stay.</summary>
+    /// <summary>
+    /// Treats an empty list as a failed fetch, so that the known keys stay. A provider that has just started may not
+    /// have loaded its keys yet.
+    /// </summary>
     public FetchedKeys FailedIfEmpty() => IsEmpty ? new(Keys: null, "the provider lists no key") : this;
 }
 
 /// <summary>
-/// Fetches the public keys of an issuer. It connects only where the allow list permits, follows no redirect, uses no
-/// proxy, and sends no credentials.
+/// Fetches the public keys of an issuer (an identity provider whose JWTs are accepted) over HTTP. It connects only
+/// where the allow list permits, follows no redirect, uses no proxy, and sends no credentials.
 /// </summary>
 /// <param name="allowed">The hosts from which keys may be fetched.</param>
 internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)

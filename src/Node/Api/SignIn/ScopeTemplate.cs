@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A scope with placeholders for claims, such as <c>notes/{sub}/</c>. A separator follows each placeholder, and no
-/// value may contain one. So two different values never give overlapping scopes.
+/// A scope (the table and key prefix that a user may access) with placeholders for the claims of the user's JWT, such
+/// as <c>notes/{sub}/</c>. A separator, / or #, follows each placeholder, and no value may contain one. So two
+/// different values never give overlapping scopes.
 /// </summary>
 /// <param name="Text">The template as it was written.</param>
 /// <param name="Literals">The texts before, between and after the placeholders.</param>

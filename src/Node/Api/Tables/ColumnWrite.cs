@@ -4,15 +4,21 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Adds, changes or drops one column. The leader puts it into the current definition, which then takes the way of any
-/// other, so that two such requests never undo each other.
+/// Adds, changes or drops one column. The leader applies that change to the table's current definition, and
+/// <see cref="TablePut"/> then stores the result like a complete definition from a client. So two concurrent requests
+/// for different columns never undo each other.
 /// </summary>
 /// <param name="body">The column's JSON; null to drop it.</param>
+/// <param name="isForced">Whether to overrule a lost cluster with which the table is shared.</param>
 internal sealed class ColumnWrite(string table, string name, JsonElement? body, bool isForced)
     : TablePut(table, RequestedDefinition.None, isForced)
 {
+    /// <summary>
+    /// If the column is new, it must not show the values that a dropped column of this name has left in rows.
+    /// </summary>
     protected override string EmptyColumn => name;
 
+    /// <summary>Builds the complete definition from the existing one. Returns the error, or null.</summary>
     protected override Problem? Specify(Table? existing, ref RequestedDefinition requested)
     {
         if (existing is null)
@@ -31,6 +37,7 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             : null;
     }
 
+    /// <summary>Builds the response, once the definition has been stored at <paramref name="revision"/>.</summary>
     protected override Result Defined(RequestContext request, long revision, long version)
     {
         using var rows = request.ReadRows();
@@ -39,7 +46,7 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             ? new Result.ColumnChanged(revision, changed, isNew)
             : new Result.Rejected(TableChecks.Absent(TableName));
 
-        // The history of a replayed outcome may be compacted.
+        // A retry may get the stored outcome of an old attempt, whose revision is compacted. Use the oldest one then.
         Table? At(long at) => request.Node.Definitions.Find(rows, TableName, Math.Max(at, rows.OldestRevision));
     }
 }

@@ -7,14 +7,22 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Makes sure on the leader that all rows of a table fit a change of its columns, and patches those that need it. The
-/// caller then proposes the definition, and calls <see cref="End"/>.
+/// Verifies on the leader that all rows of a table fit a change of its columns, such as a new type, and patches the
+/// rows whose values must be converted or erased. <see cref="TablePut"/> calls <see cref="RunAsync"/>, then proposes
+/// the new definition, and finally calls <see cref="End"/>.
 /// </summary>
 /// <remarks>
-/// Writes go on while the table is read, and the change log then gives the rows that they changed. For the last of
-/// those, the table's writes are held. Storing the current definition again fails the writes that were prepared before
-/// the hold, so that none can get between the check and the new definition. The hold is only in the leader's memory,
-/// and so a failover leaves nothing behind.
+/// Clients keep writing during most of the check, so it runs in passes:
+/// <list type="number">
+/// <item>Read all rows without changing any. A row that can't fit rejects the definition.</item>
+/// <item>Patch the rows that need it. Then check the rows that were written meanwhile, found in the change log.</item>
+/// <item>
+/// Hold (pause) new writes to the table. Also store the old definition again: every write requires the definition's
+/// revision for which it was prepared, so that fails the writes which are already on their way.
+/// </item>
+/// <item>Check the last few changed rows. No write can now come between this check and the new definition.</item>
+/// </list>
+/// The hold is only in the leader's memory, so a failover leaves nothing behind.
 /// </remarks>
 internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyList<ColumnCheck> checks)
 {
@@ -22,21 +30,33 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
     private readonly long _term = request.Node.Consensus.Leadership.Term;
     private readonly byte[] _name = Encoding.UTF8.GetBytes(table.Name);
+
+    // The revision of the old definition. It rises when the hold stores that definition again.
     private long _definitionRevision = table.Revision;
+
+    // All rows are checked as of this revision. With 0, the next pass reads the whole table.
     private long _checkedRevision;
+
+    // Whether it has its turn. A node runs one check at a time.
     private bool _isAdmitted;
 
     // The first column in which a row needs a patch.
     private ColumnCheck? _patched;
 
-    /// <summary>The rejection after which the caller starts again.</summary>
+    /// <summary>
+    /// The rejection that makes the caller run a new check, because there is none for the current definition.
+    /// </summary>
     public static Problem Outdated { get; } =
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
 
-    /// <summary>Whether the check is good for this definition. Another leader would not have held the writes.</summary>
+    /// <summary>
+    /// Whether this check is still valid: the table's definition is unchanged, and so is the Raft term. Another leader
+    /// would not have held the writes.
+    /// </summary>
     public bool Covers(Table? current) =>
         current?.Revision == _definitionRevision && request.Node.Consensus.Leadership.Term == _term;
 
+    /// <summary>Runs all passes. The table's writes may be held afterwards, until <see cref="End"/>.</summary>
     /// <returns>Why the definition can't change; null if it can.</returns>
     public async ValueTask<Decision?> RunAsync(Deadline deadline)
     {
@@ -57,19 +77,21 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return unfit;
         }
 
-        // No write gives a row a column that the table lacks.
+        // Nothing needs a patch, and the checks only look for leftover values of dropped columns. A concurrent write
+        // can't add such a value, so no further pass is needed.
         if (_patched is null && checks.All(static check => check.Error is null))
         {
             return null;
         }
 
-        // A patch would undo concurrent writes at other sites.
+        // The table is shared with other clusters (sites), where a patch would undo concurrent writes.
         if (!table.Definition.Sites.IsEmpty)
         {
             return Reject(HasOldValues(_patched!));
         }
 
-        // The second pass leaves few rows for the one that writes wait for.
+        // If rows need a patch, read the whole table again. The pass after that catches up with concurrent writes, so
+        // that few rows remain for the last pass, during which writes wait.
         _checkedRevision = _patched is null ? _checkedRevision : 0;
         return await PassAsync(patches: true, deadline)
             ?? await PassAsync(patches: true, deadline)
@@ -77,6 +99,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             ?? await PassAsync(patches: true, deadline);
     }
 
+    /// <summary>Releases the table's writes, and lets the next check run.</summary>
     public void End()
     {
         if (_isAdmitted)
@@ -97,6 +120,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             check.After.Name
         );
 
+    /// <summary>
+    /// Checks a table without a leader by reading a majority of its replicas. Its rows can't be patched, so one that
+    /// needs a patch rejects the definition.
+    /// </summary>
     private async ValueTask<Problem?> ReadReplicasAsync(Deadline deadline)
     {
         var majority = new RowOptions(R: RowOptions.Majority, Sloppy: false);
@@ -128,7 +155,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         return null;
     }
 
-    /// <summary>Checks the rows that have changed since the last pass.</summary>
+    /// <summary>
+    /// Checks the rows that have changed since the last pass, and with <paramref name="patches"/> patches them in
+    /// batches. Returns the failure, or null.
+    /// </summary>
     private async ValueTask<Decision?> PassAsync(bool patches, Deadline deadline)
     {
         var pace = request.BeginRead(checksWrite: true);
@@ -197,7 +227,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             Retryable = true,
         };
 
-    /// <summary>A null stands for any other change, so that the caller can yield its thread among those too.</summary>
+    /// <summary>
+    /// The rows that were written after <c>_checkedRevision</c>; all rows if the change log does not reach back that
+    /// far. It yields null for a delete or for another table's change, so that the caller can pause among those too.
+    /// </summary>
     private IEnumerable<Row?> ChangedRows(IRowReader rows)
     {
         return _checkedRevision <= rows.OldestRevision
@@ -282,6 +315,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return decision;
         }
 
+        // The only put is that of HoldWritesAsync, which gives the definition a new revision.
         _definitionRevision = operations is [Operation.Put] ? done.Revision : _definitionRevision;
         return null;
     }
@@ -292,6 +326,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         return Covers(request.Node.Definitions.Find(rows, table.Name, rows.Position.Revision));
     }
 
+    /// <summary>One transaction of the check. It is proposed only while the check is still valid.</summary>
     private sealed class Step(RowCheck check, Transaction transaction) : Change
     {
         public override Plan Prepare(RequestContext request) =>

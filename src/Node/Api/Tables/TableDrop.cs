@@ -69,8 +69,8 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         };
 
     /// <summary>
-    /// A table with lost versions of conflicts needs a <see cref="Clearing"/>. Nothing else removes them, and they must
-    /// not appear in a later table of this name.
+    /// A table that was shared with other clusters may retain row versions that lost a conflict. They must not appear
+    /// in a later table of this name, and only a <see cref="Clearing"/> (the bulk removal of a range) removes them.
     /// </summary>
     protected override bool NeedsClearing(IStateMachine store) => store.Conflicts.Lost.ContainsKey(TableName);
 

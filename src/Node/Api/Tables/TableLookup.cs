@@ -32,7 +32,7 @@ internal sealed class TableLookup(string table) : Lookup
 /// <summary>Lists all tables, the built-in one first.</summary>
 internal sealed class TableListing : Lookup
 {
-    /// <summary>The time as of which they are listed; null if the revision says that.</summary>
+    /// <summary>Lists the tables as they were at this time; null to use the request's revision.</summary>
     public DateTimeOffset? At { get; init; }
 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -42,9 +42,12 @@ internal sealed class TableListing : Lookup
     {
         if (At is { } at)
         {
-            // The feed shows times in milliseconds, and the time of a change must include that change.
+            // The change feed shows times in whole milliseconds. A client that sends such a time means to include that
+            // change, so extend it to the end of its millisecond.
             var end = at.Microsecond == 0 && at.Year < DateTime.MaxValue.Year ? at.AddMicroseconds(999) : at;
             var begins = RetainedHistory.Of(view).OldestAt;
+
+            // This also rejects an empty history, for which begins is null.
             if (!(begins <= end))
             {
                 var history = begins is { } time ? $"begins at {time.UtcDateTime:O}" : "is empty";
@@ -57,6 +60,7 @@ internal sealed class TableListing : Lookup
                 );
             }
 
+            // Find the revision that was current at that time: the oldest one that a retention of zero would keep.
             revision = HeldHistory.FloorOf(view, new RetentionPolicy(Age: TimeSpan.Zero, Revisions: null), end);
         }
 

@@ -12,7 +12,8 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
-/// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
+/// with which other clusters (sites) it is shared and which members store it, and proposes the result on condition that
+/// the stored definition is unchanged.
 /// </summary>
 /// <remarks>
 /// The settings of a table without a leader (<c>Leaderless</c>) have <c>N</c>, the number of replicas of a row. Such a
@@ -47,7 +48,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
     // The warnings and the retained settings, for the response.
     private DefinitionNotes _notes = DefinitionNotes.None;
 
-    // The check of the rows that Prepare asks for, and the one that has run before it is called again.
+    // Some changes of columns need a check of all rows, which is too slow for Prepare. Prepare then sets _neededCheck
+    // and rejects the write as Outdated. DecideAsync runs that check as _check, and calls Prepare again.
     private RowCheck? _neededCheck;
     private RowCheck? _check;
 
@@ -72,7 +74,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         Deadline deadline
     )
     {
-        // Prepare reports the error, once it knows that the table is up to date.
+        // An error is ignored here, because this node's table may be stale. Prepare calls this again, and reports it.
         _ = Specify(RequestRouter.Find(request.Node, table), ref specified);
 
         // Only a table without a leader whose n is a number, and not "all", can be placed.
@@ -100,7 +102,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             }
         }
 
-        // Prepare answers Outdated if the rows must be checked first, and so does a check that was overtaken.
+        // Outdated means that the rows must be checked first, or that the definition changed during a check.
         var decision = await base.DecideAsync(request, key, deadline);
         while (ReferenceEquals(decision.Rejection, RowCheck.Outdated) && !deadline.IsExpired)
         {
@@ -253,7 +255,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             return checks[0].Error;
         }
 
-        // Only a table's first definition has dropped nothing, unless it is the copy of another site's.
+        // Rows keep the values of dropped columns. There can be none under a table's first definition, unless the table
+        // was copied from another site.
         var mayHaveOldValues = existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0;
         if (emptyColumn is not null && mayHaveOldValues)
         {
@@ -315,7 +318,10 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
     private bool PreconditionHolds(RequestContext request, Table? existing) =>
         PreconditionOf(request, existing).Accepts(RevisionOf(existing));
 
-    /// <summary>The precondition held before a check of the rows, which gives the definition a new revision.</summary>
+    /// <summary>
+    /// The caller's If-Match or If-None-Match. After a check of the rows there is none: it held before the check, and
+    /// the check itself has given the definition a new revision.
+    /// </summary>
     private Precondition PreconditionOf(RequestContext request, Table? existing) =>
         _check?.Covers(existing) == true ? Precondition.None : request.Options.When;
 
