@@ -5,19 +5,26 @@ using RaftCluster.Shared;
 namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>
-/// All that decides which value readers see in a column of a stored row. Rows are not rewritten when their table's
-/// definition changes, so one may lack the column, or have a value that a dropped column of the same name has left.
+/// A column of a secondary index. It finds the value under which a stored row is indexed, which must be the value that
+/// a read of that row returns.
 /// </summary>
+/// <remarks>
+/// That is not always the stored value, because rows are not rewritten when their table's definition changes. For
+/// example, the number column <c>rank</c> is added with the default 5. An older row lacks it, or has a string that a
+/// dropped column of the same name has left. Reads return 5 for both rows, so both are indexed under 5.
+/// </remarks>
 /// <param name="Name">The column's name.</param>
-/// <param name="Type">The name of its format, or else of its type.</param>
-/// <param name="ShowsNull">Whether a stored null counts as null, and not as <paramref name="Otherwise"/>.</param>
-/// <param name="Otherwise">The <see cref="IndexValue"/> of a row that has no value of the type.</param>
+/// <param name="Type">The name of its format (for a timestamp), or else of its type.</param>
+/// <param name="ShowsNull">Whether a stored null is indexed as null. If not, it is indexed as the fallback.</param>
+/// <param name="Otherwise">
+/// The fallback for a row that has no value of the column's type, encoded as an <see cref="IndexValue"/>.
+/// </param>
 public sealed record IndexColumn(string Name, string Type, bool ShowsNull, byte[] Otherwise)
 {
-    /// <summary>Whether its type has an order.</summary>
+    /// <summary>Whether values of its type can be sorted, which an index requires.</summary>
     internal bool IsOrdered => Type is "string" or StoredTime.Format or "number" or "boolean";
 
-    /// <summary>Finds a column in a stored definition; null if that has none of this name.</summary>
+    /// <summary>Finds a column in the JSON of a table's definition; null if the table has no such column.</summary>
     internal static IndexColumn? Find(JsonElement definition, string name)
     {
         if (!definition.TryGetProperty("columns", out var columns))
@@ -27,6 +34,7 @@ public sealed record IndexColumn(string Name, string Type, bool ShowsNull, byte[
 
         foreach (var column in columns.EnumerateArray().Where(each => each.GetProperty("name").ValueEquals(name)))
         {
+            // "earlier" is what reads return for rows that are older than the column. If it is missing, that is null.
             _ = column.TryGetProperty("earlier", out var earlier);
             var otherwise = IndexValue.Of(earlier);
             return new IndexColumn(
@@ -51,17 +59,17 @@ public sealed record IndexColumn(string Name, string Type, bool ShowsNull, byte[
         writer.WriteKey(Otherwise);
     }
 
-    /// <summary>Whether every row has the same value in both.</summary>
+    /// <summary>Whether every row is indexed under the same value with either definition of the column.</summary>
     internal bool ShowsSameAs(IndexColumn other) =>
         (Type, ShowsNull) == (other.Type, other.ShowsNull) && Otherwise.AsSpan().SequenceEqual(other.Otherwise);
 
     /// <summary>The column's <see cref="IndexValue"/> in a stored row.</summary>
     internal byte[] ValueIn(JsonElement row) =>
-        row.ValueKind == JsonValueKind.Object && row.TryGetProperty(Name, out var value) && Shows(value)
+        row.ValueKind == JsonValueKind.Object && row.TryGetProperty(Name, out var value) && IsValueOfColumn(value)
             ? IndexValue.Of(value)
             : Otherwise;
 
-    private bool Shows(JsonElement value) =>
+    private bool IsValueOfColumn(JsonElement value) =>
         value.ValueKind switch
         {
             JsonValueKind.String when Type == StoredTime.Format => StoredTime.Matches(

@@ -4,8 +4,9 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>
-/// Which indexes go with which stored definition of a table. The leader asks before it proposes, and the state machine
-/// again, because a definition can change in between. Each check returns what is wrong, or null.
+/// Checks a secondary index against the JSON of its table's definition, when either is created or changed. The leader
+/// runs these checks before it proposes. The state machine repeats them, because the definition can change in between.
+/// Each check returns what is wrong, or null.
 /// </summary>
 public static class IndexRules
 {
@@ -55,9 +56,10 @@ public static class IndexRules
         return null;
     }
 
-    /// <summary>Checks that an index stays right under a new definition of its table.</summary>
+    /// <summary>Checks that an index's existing entries stay valid under a new definition of its table.</summary>
     public static string? CheckChange(ReadOnlyMemory<byte> definition, TableIndex index)
     {
+        // A failed index has no entries.
         if (index.State == IndexState.Failed)
         {
             return null;

@@ -8,12 +8,18 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>
-/// Encodes a value as bytes that sort as <see cref="JsonValues"/> compares, with null first. No encoding is the
-/// beginning of another, so several can follow each other in a key.
+/// Encodes a column's value for the key of an index entry. The bytes sort in the order in which
+/// <see cref="JsonValues"/> compares the values, with null first. No encoding is a prefix of another, so the values of
+/// several columns can be concatenated.
 /// </summary>
 /// <remarks>
-/// A long value is shortened to its beginning and a hash, and not rejected: a write that another site has acknowledged
-/// must be applied here, whatever this site has indexed.
+/// <code>
+/// null, false, true, 0   tag
+/// string                 tag, UTF-8, end mark
+/// other number           tag, decimal magnitude (8 bytes), significant digits, end mark
+/// </code>
+/// A long string or number is cut, and a hash follows its end mark. It can't be rejected instead, because a write that
+/// another site has acknowledged must be applied here, whatever this site has indexed.
 /// </remarks>
 public static class IndexValue
 {
@@ -22,6 +28,11 @@ public static class IndexValue
 
     private const int HashLength = 16;
 
+    // The end marks of a text that is complete, and of one that was cut.
+    private const byte EndOfText = 0;
+    private const byte EndOfCutText = 1;
+
+    // The first byte of an encoding, which orders values of different kinds.
     private enum Tag : byte
     {
         Null = 1,
@@ -39,13 +50,15 @@ public static class IndexValue
     /// <summary>Whether an encoded value is null.</summary>
     public static bool IsNull(ReadOnlySpan<byte> value) => value[0] == (byte)Tag.Null;
 
-    /// <summary>Encodes the operand of a filter.</summary>
+    /// <summary>Encodes the value that a query's filter compares with, to find the range of entries to scan.</summary>
     /// <param name="json">A JSON value.</param>
-    /// <param name="ordered">The length of the part that sorts: all of it, unless the value was shortened.</param>
+    /// <param name="ordered">How many of the bytes sort like the value: all but the hash of a cut one.</param>
     public static byte[] Of(ReadOnlyMemory<byte> json, out int ordered)
     {
         using var parsed = UserJson.TryParse(json);
         var value = Of(parsed?.RootElement ?? default);
+
+        // Only a cut value is longer than its head (the tag, and a number's magnitude), the text and the end mark.
         var head = value[0] == (byte)Tag.Text ? 1 : 1 + sizeof(long);
         ordered = value.Length > head + MaxOrderedLength + 1 ? value.Length - HashLength : value.Length;
         return value;
@@ -80,6 +93,8 @@ public static class IndexValue
         // With its sign bit flipped, a signed number sorts as its bytes do.
         BinaryPrimitives.WriteInt64BigEndian(head[1..], number.Magnitude ^ long.MinValue);
         var value = Join(head, number.SignificantDigits);
+
+        // Among negative numbers the larger absolute value comes first, so invert all bytes after the tag.
         for (var at = 1; number.Sign() < 0 && at < value.Length; at++)
         {
             value[at] = (byte)~value[at];
@@ -88,13 +103,16 @@ public static class IndexValue
         return value;
     }
 
-    /// <summary>UTF-8 has no byte 0xFF, so each byte is raised by one, which frees 0 to mark the end.</summary>
+    /// <summary>
+    /// Appends a text and its end mark to a head. Each byte of the text is raised by one, so that 0 can mark the end
+    /// even if the text contains U+0000. That can't overflow, because UTF-8 has no byte 0xFF.
+    /// </summary>
     private static byte[] Join(ReadOnlySpan<byte> head, ReadOnlySpan<byte> text)
     {
         byte[] value =
             text.Length <= MaxOrderedLength
-                ? [.. head, .. text, 0]
-                : [.. head, .. text[..MaxOrderedLength], 1, .. SHA256.HashData(text).AsSpan(0, HashLength)];
+                ? [.. head, .. text, EndOfText]
+                : [.. head, .. text[..MaxOrderedLength], EndOfCutText, .. SHA256.HashData(text).AsSpan(0, HashLength)];
         foreach (ref var letter in value.AsSpan(head.Length, Math.Min(text.Length, MaxOrderedLength)))
         {
             letter++;

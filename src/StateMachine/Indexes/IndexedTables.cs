@@ -7,21 +7,30 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>
-/// The state machine's cache of the indexes that writes maintain, and the one place where a changed row changes its
-/// entries. Every write to such a table goes through an overlay, and every overlay through <see cref="Maintain"/>.
+/// Keeps secondary indexes in step with their tables, and caches which indexes each table has. An index's entries are
+/// rows of a system table: the key has the indexed values, and the value is the key of the indexed row.
 /// </summary>
+/// <remarks>
+/// A transaction collects its changes in an <see cref="Overlay"/>. When it commits, <c>EntryApplication</c> calls
+/// <see cref="Maintain"/>, which adds the changes of entries to that overlay. For example, a row's indexed city changes
+/// from Oslo to Rome: its entry under Oslo is deleted, and one under Rome is written, in the same revision.
+/// </remarks>
 internal sealed class IndexedTables
 {
+    // By table: its indexes that have not failed, and their number for other threads.
     private readonly Dictionary<ReadOnlyMemory<byte>, ImmutableArray<TableIndex>> _tables = new(KeysByBytes.Instance);
     private readonly ConcurrentDictionary<string, int> _counts = new(StringComparer.Ordinal);
 
     /// <summary>Whether any table has an index, even a failed one.</summary>
     public bool Any => _tables.Count > 0;
 
-    /// <summary>The tables of entries whose index was just dropped or has failed, until they are cleared.</summary>
+    /// <summary>
+    /// The system tables with the entries of indexes that were just dropped or have failed. <c>EntryApplication</c>
+    /// empties them after the transaction.
+    /// </summary>
     public Queue<string> Abandoned { get; } = [];
 
-    /// <summary>How many indexes the writes of a table maintain. Only this is safe from any thread.</summary>
+    /// <summary>How many indexes a write to a table must update. Only this member is safe from any thread.</summary>
     public int CountOf(string table) => Any && _counts.TryGetValue(table, out var count) ? count : 0;
 
     public bool Has(ReadOnlySpan<byte> table) => Any && !Of(table).IsEmpty;
@@ -29,7 +38,10 @@ internal sealed class IndexedTables
     public ImmutableArray<TableIndex> Of(ReadOnlySpan<byte> table) =>
         _tables.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(table, out var indexes) ? indexes : [];
 
-    /// <summary>Updates the cache for a row of <see cref="SystemTables.Indexes"/>, which is empty if removed.</summary>
+    /// <summary>
+    /// Updates the cache from a table's row in <see cref="SystemTables.Indexes"/>, which lists its indexes. The row is
+    /// empty if it was removed.
+    /// </summary>
     public void OnChanged(ReadOnlySpan<byte> table, ReadOnlySpan<byte> row)
     {
         var all = TableIndex.Read(row);
@@ -51,7 +63,7 @@ internal sealed class IndexedTables
         }
     }
 
-    /// <summary>Adds to a transaction's changes those of indexes that follow from them.</summary>
+    /// <summary>Updates the indexes for the rows and table definitions that a transaction has changed.</summary>
     /// <param name="rows">The transaction, with the final values of its rows.</param>
     /// <param name="cleared">The table of which the same revision clears a range; null for none.</param>
     public void Maintain(Overlay rows, byte[]? cleared)
@@ -70,7 +82,8 @@ internal sealed class IndexedTables
 
         if (cleared is not null && Has(cleared))
         {
-            // A clear takes the same time for any number of rows, so it leaves their entries to a sweep.
+            // A clear removes a range of rows without reading them, so their entries can't be found here. Mark the
+            // indexes as stale instead. The leader's IndexBuilder removes those entries later.
             var table = Encoding.UTF8.GetString(cleared);
             var indexes = TableIndex.Of(rows, table);
             TableIndex.Store(
@@ -83,6 +96,7 @@ internal sealed class IndexedTables
         }
     }
 
+    /// <summary>In each index, replaces the entry for a row's old value with the entry for its new value.</summary>
     private static void MoveEntries(Overlay rows, OverlayRow row, ImmutableArray<TableIndex> indexes)
     {
         var key = row.Id.Key;
@@ -97,7 +111,8 @@ internal sealed class IndexedTables
                 continue;
             }
 
-            // Another row may have taken the values over, earlier in this loop or during a build.
+            // In a unique index, an entry's key may consist of the values alone (it is exclusive). Another row may have
+            // taken that entry over, earlier in this transaction or while the index is built, and then it must stay.
             if (removed is not null && (!wasExclusive || IsHeldBy(rows.Find(index.Entries, removed), key)))
             {
                 rows.Delete(index.Entries, removed);
@@ -125,8 +140,9 @@ internal sealed class IndexedTables
     private static bool IsHeldBy(Row? entry, byte[] key) => entry is not null && entry.Value.Span.SequenceEqual(key);
 
     /// <summary>
-    /// A table's indexes go with it. The leader rejects a definition that an index does not fit, but it can't reject
-    /// another site's, so the index fails then.
+    /// Handles a change of a table's definition. Dropping the table drops its indexes. An index that does not fit the
+    /// new definition is marked as failed. The leader rejects such a definition from a client, but it can't reject one
+    /// that comes from another site.
     /// </summary>
     private static void FollowDefinition(Overlay rows, OverlayRow definition)
     {

@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Indexes;
 
-/// <summary>Estimates the memory that removing the rows of a lease takes, with their entries in indexes.</summary>
+/// <summary>
+/// Estimates the memory that the end of a lease needs. All rows of the lease are deleted in one revision, together with
+/// their entries in secondary indexes.
+/// </summary>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class LeasedRowMemory(IRowReader rows)
 {

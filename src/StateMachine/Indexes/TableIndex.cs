@@ -19,9 +19,14 @@ public enum IndexState : byte
 }
 
 /// <summary>
-/// A secondary index. Its entries are the rows of a system table of their own, so history, snapshots, backups and the
-/// state hash cover them. An entry's value is the key of its row.
+/// A secondary index: its definition and its state. One row of <see cref="SystemTables.Indexes"/> stores all indexes of
+/// a table.
 /// </summary>
+/// <remarks>
+/// The index has one entry for each row. The entry's key starts with the row's values in the indexed columns, and its
+/// value is the row's key. Entries are the rows of a system table of their own, so history, snapshots, backups and the
+/// state hash cover them.
+/// </remarks>
 /// <param name="Id">The revision that began its build.</param>
 /// <param name="Name">Its name within its table.</param>
 /// <param name="Columns">The columns, in the order in which they sort.</param>
@@ -46,8 +51,8 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     public ReadOnlyMemory<byte> Next { get; init; }
 
     /// <summary>
-    /// The last revision that cleared a range of the table and left its entries; 0 once they are swept. Until then an
-    /// entry counts only if its row still has it.
+    /// The last revision that removed a range of rows without removing their entries; 0 once the leader has removed
+    /// those. Until then, a reader must check each entry against its row (<see cref="IsEntryOf"/>).
     /// </summary>
     public long StaleAt { get; init; }
 
@@ -106,8 +111,9 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         row is not null && entry.SequenceEqual(EntryOf(row.Key.Span, row.Value));
 
     /// <summary>
-    /// The key of a row's entry: its values, and then its key. Values that only one row may have go without the key
-    /// (<paramref name="isExclusive"/>), so that one look-up finds who has them.
+    /// The key of a row's entry: its values in the indexed columns, followed by the row's key. In a unique index the
+    /// row's key is left out unless a value is null, so that one look-up finds the row that has these values. Such an
+    /// entry is called exclusive.
     /// </summary>
     internal byte[] EntryOf(ReadOnlySpan<byte> key, JsonElement row, out bool isExclusive)
     {
@@ -148,6 +154,8 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         }
 
         var key = Encoding.UTF8.GetBytes(table);
+
+        // Without indexes only the format byte was written, and the row is deleted.
         if (writer.End() is { Length: > 1 } value)
         {
             rows.Put(SystemTables.Indexes, key, contentType: null, value);

@@ -4,13 +4,18 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>
-/// Finds the unique index that writes would violate. The entries are still those from before the transaction, so an
-/// entry only names a row that may have the values, and that row's newest value decides. This lets rows swap values,
-/// and passes over the entries that a clear has left.
+/// Checks that a transaction gives no two rows the same values in a unique index. It runs before the commit updates the
+/// indexes, so their entries still describe the rows as they were before the transaction.
 /// </summary>
+/// <remarks>
+/// An entry therefore only names a row that may have the values, and that row's newest value decides. For example, a
+/// transaction swaps the emails of the rows A and B. The entry for A's new email still names B, but B no longer has
+/// that email, so there is no violation. Entries whose rows a range delete has removed are ignored in the same way.
+/// </remarks>
 internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
 {
-    // The rows that have taken values in this transaction, by the index's id and the entry.
+    // The key of the row that has taken an entry in this transaction. The entry's bytes are stored as a Latin-1 string,
+    // so that they compare by value.
     private readonly Dictionary<(long Index, string Entry), ReadOnlyMemory<byte>> _claims = [];
 
     /// <summary>Checks all changes of a transaction, and returns the violated index or null.</summary>
@@ -32,11 +37,15 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
         return null;
     }
 
-    /// <summary>Claims the values of rows that are written together, unless that violates an index.</summary>
+    /// <summary>
+    /// Records the indexed values of rows that are written together. If one row violates an index, this returns that
+    /// index and records nothing. Otherwise it returns null.
+    /// </summary>
     /// <param name="writes">The rows, which the overlay need not have yet.</param>
     /// <param name="at">The position of the row that violates the index.</param>
     public TableIndex? Claim(IReadOnlyList<Written> writes, out int at)
     {
+        // The claims of this call. They join _claims only if all rows pass.
         Dictionary<(long, string), ReadOnlyMemory<byte>> claims = [];
         for (at = 0; at < writes.Count; at++)
         {
@@ -49,20 +58,26 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
 #if CHAOS
                 isExclusive &= !Mutant.Is(Mutant.IgnoreUnique);
 #endif
+                // Values that include a null need not be unique.
                 if (!isExclusive)
                 {
                     continue;
                 }
 
+                // Find the row that holds these values: among this call's rows, those of earlier calls, or in the
+                // index. If there is none, this row is the holder.
                 var name = (index.Id, Encoding.Latin1.GetString(entry));
                 if (!claims.TryGetValue(name, out var holder) && !_claims.TryGetValue(name, out holder))
                 {
                     holder = rows.Find(index.Entries, entry)?.Value ?? key;
                 }
 
-                if (!holder.Span.SequenceEqual(key.Span) && index.IsEntryOf(entry, Newest(writes, table, holder)))
+                var isHeldByOtherRow =
+                    !holder.Span.SequenceEqual(key.Span) && index.IsEntryOf(entry, Newest(writes, table, holder));
+                if (isHeldByOtherRow)
                 {
-                    // A row that has had the values all along is a duplicate that the build will report.
+                    // While the index is being built, the table may have old duplicates. A write that keeps its row's
+                    // values is accepted then, and the build reports the duplicate.
                     if (index.State == IndexState.Ready || !index.IsEntryOf(entry, rows.FindStored(table, key.Span)))
                     {
                         return index;
@@ -83,6 +98,7 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
         return null;
     }
 
+    // A row as it will be after the writes. Only its key and value are meaningful.
     private Row? Newest(IReadOnlyList<Written> writes, string table, ReadOnlyMemory<byte> key) =>
         writes.LastOrDefault(write => write.Table == table && write.Key.Span.SequenceEqual(key.Span)) is { } written
             ? new Row(key, written.Value, ContentType: null, rows.Revision, Created: 0, Version: 0)

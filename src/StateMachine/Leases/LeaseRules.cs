@@ -2,7 +2,10 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.StateMachine.Leases;
 
-/// <summary>Creates and ends leases, for all operations that do so.</summary>
+/// <summary>
+/// Creates and ends leases, for all operations that do so. A lease has a list of the rows that are deleted when it
+/// ends. An implicit lease is one that a put with a TTL has created for its row.
+/// </summary>
 internal static class LeaseRules
 {
     // The distance between probed lease ids. It is odd, so that repeated addition reaches every number.

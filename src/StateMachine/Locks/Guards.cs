@@ -10,7 +10,8 @@ namespace RaftCluster.StateMachine.Locks;
 /// </summary>
 /// <remarks>
 /// For example, with guards on <c>a/</c>, <c>b/</c> and <c>jobs/</c>, a write of <c>jobs/7</c> looks up its first 2 and
-/// its first 5 bytes. It finds the lock that guards <c>jobs/</c>, so it must come with that lock's fence.
+/// its first 5 bytes. It finds the lock that guards <c>jobs/</c>, so it must come with that lock's fence:
+/// the fencing token that the holder received with the lock.
 /// </remarks>
 internal sealed class Guards
 {

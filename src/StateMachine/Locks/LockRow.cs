@@ -12,8 +12,8 @@ namespace RaftCluster.StateMachine.Locks;
 /// Without a holder, <c>owner</c>, <c>lease</c> and <c>since</c> are missing; a waiter without guards of its own has no
 /// <c>guard</c>. A lock with neither guard nor holder has no row.
 /// </summary>
-/// <param name="Guards">The keys that only its holder may write.</param>
-/// <param name="Fence">The fence of the latest grant, which derives from the revision of that grant.</param>
+/// <param name="Guards">The key prefixes that only its holder may write.</param>
+/// <param name="Fence">The fencing token of the latest grant: a number that rises with each new holder.</param>
 /// <param name="Holder">The current holder; null if the lock is free.</param>
 /// <param name="Waiters">The waiters in queue order; empty if the lock is free.</param>
 public sealed record LockRow(

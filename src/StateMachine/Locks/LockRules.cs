@@ -5,9 +5,12 @@ namespace RaftCluster.StateMachine.Locks;
 
 /// <summary>
 /// The rules that all lock operations share. A lock has at most one holder, and waiters are served in arrival order.
-/// The fence of a grant is its revision, so a later fence is always greater. After a restore or a recovery an offset is
-/// added, so that new fences also exceed those of the old history.
 /// </summary>
+/// <remarks>
+/// A lock's guards are key prefixes that only its holder may write. The holder proves itself with its fence (fencing
+/// token), which is the revision of its grant, so a later holder's is always greater. After a restore or a recovery an
+/// offset is added, so that new fences also exceed those of the old history.
+/// </remarks>
 internal static class LockRules
 {
     /// <summary>
@@ -42,7 +45,7 @@ internal static class LockRules
         return row with
         {
             Guards = Union(row.Guards, first.Guards),
-            // The revision plus the offset.
+            // NewId is this transaction's revision, plus the offset after a restore.
             Fence = rows.NewId,
             Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
             Waiters = row.Waiters.RemoveAt(0),

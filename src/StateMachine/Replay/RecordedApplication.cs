@@ -5,10 +5,12 @@ namespace RaftCluster.StateMachine.Replay;
 
 /// <summary>
 /// Replays the transactions that a change log recorded, as when a backup is restored. No condition is evaluated again,
-/// and the rows, their history, the change log and the state hash come out as in the original. Not thread-safe.
+/// and the rows, their history, the change log and the state hash come out as in the original. For each transaction,
+/// <c>HistoryReplay</c> calls <c>Begin</c>, one method for each change, and <c>Complete</c>. Not thread-safe.
 /// </summary>
 internal sealed class RecordedApplication(IRowChanges rows)
 {
+    // Builds the transaction's record for the change log, and the new state hash.
     private readonly ChangeList _changes = new();
     private RecordedTransaction _transaction;
 
@@ -38,7 +40,9 @@ internal sealed class RecordedApplication(IRowChanges rows)
         _changes.Begin(before.StateHash, transaction.Revision, transaction.Term, transaction.Index, transaction.Time);
     }
 
-    /// <summary>Begins a later revision that has no changes. Those before it are skipped.</summary>
+    /// <summary>
+    /// Begins a transaction without changes that only raises the revision number, skipping the numbers between.
+    /// </summary>
     public void BeginAfterGap(in AppliedPosition before, long revision)
     {
         Invariant.Holds(revision > before.Revision, "revisions never go back");
@@ -95,7 +99,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
         UpdateLeaseLists(row, leasesBefore, after: []);
     }
 
-    /// <summary>Replays the clearing of a range.</summary>
+    /// <summary>Replays the removal of a whole range of rows, which was recorded as a single change.</summary>
     public void Clear(byte[] table, KeyRange range, TableSize size)
     {
         foreach (var (lease, row) in rows.LeasedRows(table, range))

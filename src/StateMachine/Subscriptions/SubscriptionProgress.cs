@@ -19,16 +19,17 @@ public readonly record struct OpenEvent(
 );
 
 /// <summary>
-/// A lane (a group of events that are delivered in order) whose events were skipped, because they wait for an earlier
-/// one. All of them are unfinished.
+/// A lane is a queue of events that are delivered in order, by default those of one key. It is parked if the leader has
+/// skipped its events to save memory, because they wait behind an earlier one. They must be read again later.
 /// </summary>
 /// <param name="Lane">The number that its events share.</param>
 /// <param name="From">The position of the first skipped event.</param>
 public readonly record struct ParkedLane(ulong Lane, EventPosition From);
 
 /// <summary>
-/// A subscription's delivery progress: how far it has read, and which earlier events are unfinished. Those are either
-/// listed one by one (open), or as whole lanes (parked). docs/internals/formats/subscriptions.md specifies its bytes.
+/// A subscription's delivery progress, which the leader saves so that the next leader can continue: how far it has read
+/// the change log, and which earlier events are unfinished. Those are either listed one by one (open), or as whole
+/// lanes (parked). docs/internals/formats/subscriptions.md specifies its bytes.
 /// </summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
 /// <param name="Reached">All events before this position are finished, unless they are open or parked.</param>
@@ -54,7 +55,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     /// <summary>Why it is paused; null when it is not.</summary>
     public string? Pause { get; init; }
 
-    /// <summary>The number of the newest claim.</summary>
+    /// <summary>The number of the newest claim. A claim hands events to a worker for a limited time.</summary>
     public long LastClaim { get; init; }
 
     /// <summary>Since when every attempt has failed, in milliseconds since 1970 (UTC); 0 after a success.</summary>
@@ -69,7 +70,8 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     public ImmutableArray<ParkedLane> Parked { get; init; } = [];
 
     /// <summary>
-    /// Identifies the rule that numbered the parked lanes. Under another rule the numbers are invalid.
+    /// A hash of the subscription's options that assign events to lanes. If those options have changed, the numbers of
+    /// the parked lanes are invalid.
     /// </summary>
     public ulong LaneRule { get; init; }
 

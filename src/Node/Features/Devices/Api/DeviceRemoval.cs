@@ -5,7 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Devices;
 
 /// <summary>
-/// Removes the record of a device. Its next upload is then rejected as out of step, unless that is its first.
+/// Removes the cluster's record of a device, which has the number and the outcome of its last upload of offline writes.
+/// The cluster then accepts only the upload number 1 from that device, and rejects others as out of step.
 /// </summary>
 /// <param name="key">The SHA-256 of its id, in hexadecimal digits.</param>
 internal sealed class DeviceRemoval(string key)

@@ -6,9 +6,13 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Features.Devices;
 
-/// <summary>The most that merging an uploaded row can add to the stored one.</summary>
+/// <summary>
+/// Computes an upper bound for the bytes by which a row grows when a device's upload is merged into it. The leader
+/// reserves that much of the caller's storage quota before it proposes the upload.
+/// </summary>
 /// <remarks>
-/// A member that shrinks makes up for none that grows, because another write may have shrunk it before this is merged.
+/// It sums the growth of each member of the row's JSON. A member that shrinks counts as 0, and not as negative, because
+/// another write may have shrunk it already by the time of the merge.
 /// </remarks>
 internal static class MergeGrowth
 {
@@ -24,31 +28,36 @@ internal static class MergeGrowth
         using var generated = Parse(row.Generated);
         var (oldMembers, newMembers, generatedMembers) = (MembersOf(before), MembersOf(after), MembersOf(generated));
 
-        // The outer braces take one byte more than the last comma.
+        // A new row also needs two braces, but its last member has no comma.
         long growth = stored.IsEmpty ? 1 : 0;
+
+        // First the declared columns. Columns is default for a table that declares none.
         foreach (var column in table.Columns.IsDefault ? [] : table.Columns)
         {
             if (!newMembers.Remove(column.Name, out var value))
             {
-                var byDefault = generatedMembers.TryGetValue(column.Name, out var made) ? TextOf(made).Length : 0;
-                growth += Over(
+                // The upload omits this column. It may get a generated value (a time or a UUID), its constant default,
+                // or the value that it has in rows that are older than the column. Count the longest.
+                var generatedLength = generatedMembers.TryGetValue(column.Name, out var made) ? TextOf(made).Length : 0;
+                growth += GrowthOfMember(
                     column.Name,
-                    Math.Max(byDefault, Math.Max(column.Default.Length, column.Earlier.Length))
+                    Math.Max(generatedLength, Math.Max(column.Default.Length, column.Earlier.Length))
                 );
                 continue;
             }
 
-            // A set or a map may keep all that it has.
+            // Merging a set or a map may keep all old items beside the new ones, so a changed one counts in full.
             var isExtended =
                 column.Rule is ColumnRule.Set or ColumnRule.Map
                 && oldMembers.TryGetValue(column.Name, out var old)
                 && !TextOf(old).SequenceEqual(TextOf(value));
-            growth += isExtended ? TextOf(value).Length : Over(column.Name, TextOf(value).Length);
+            growth += isExtended ? TextOf(value).Length : GrowthOfMember(column.Name, TextOf(value).Length);
         }
 
-        return growth + newMembers.Sum(member => Over(member.Key, TextOf(member.Value).Length));
+        // The loop has removed the declared columns from newMembers, so this adds the undeclared members.
+        return growth + newMembers.Sum(member => GrowthOfMember(member.Key, TextOf(member.Value).Length));
 
-        long Over(string name, int length) =>
+        long GrowthOfMember(string name, int length) =>
             oldMembers.TryGetValue(name, out var replaced)
                 ? Math.Max(0, length - TextOf(replaced).Length)
                 : Encoding.UTF8.GetByteCount(name) + MemberOverhead + length;

@@ -18,6 +18,7 @@ namespace RaftCluster.Node.Features.Devices;
 /// base, as the device saw it, and a value, as the device left it. The state machine merges the difference. It can't
 /// parse table definitions, so the entry also carries the columns of each table, and generated values such as UUIDs.
 /// </remarks>
+/// <param name="space">Collects what the writes reserve of the caller's quota of stored bytes.</param>
 internal sealed class UploadBinding(
     RequestContext request,
     UploadInput input,
@@ -148,8 +149,8 @@ internal sealed class UploadBinding(
 
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
 
-    // Empty stands for null: the base of an insert, or the value of a delete.
-    // A base is converted too, because it may be the device's own earlier write.
+    // Converts a row's JSON to its stored form. A base is converted too, because it may be the device's own earlier
+    // write. Empty stands for null: the base of an insert, or the value of a delete.
     private static byte[] TextOf(TableDefinition definition, JsonElement? json) =>
         json is { } value ? RowInput.TextOf(definition, value) : [];
 
@@ -205,7 +206,8 @@ internal sealed class UploadBinding(
         return StoredBytes.AppliesTo(request) ? Reserve(bound) : null;
     }
 
-    // Only this write is rejected, so that the device's deletes still arrive and free space.
+    // Reserves a write's growth in the caller's quota of stored bytes. If it does not fit, only this write is rejected
+    // and not the whole upload, so that the device's deletes still arrive and free space.
     private (RejectionKind, string)? Reserve(List<UploadRow> bound)
     {
         var growths = bound.Where(static row => !row.Value.IsEmpty).Select(GrowthOf);
@@ -219,13 +221,14 @@ internal sealed class UploadBinding(
         // The rejection names the write's first row.
         bound.Clear();
 
-        // Older devices know no other code, so the detail tells that the write may fit later.
+        // Older devices know no code for an exceeded quota. So this uses TooLarge, and the detail names the cause.
         return (RejectionKind.TooLarge, $"quota-exceeded: {full.Detail}");
     }
 
     private RowGrowth GrowthOf(UploadRow row)
     {
-        // An upload's later writes to a row count in full, so that no stored row is parsed twice.
+        // Only the upload's first write to a row is compared with the stored row. Later ones count in full, so that no
+        // stored row is parsed twice.
         var table = _tables.GetAt(row.Table).Value;
         var isFirst = _reservedRows.Add((row.Table, Encoding.UTF8.GetString(row.Key.Span)));
         var stored = isFirst ? rows.Get(table.Name, row.Key.Span, rows.Position.Revision) : null;

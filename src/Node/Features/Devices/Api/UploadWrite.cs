@@ -3,10 +3,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Devices;
 
-/// <summary>Merges the writes that a device made offline into the rows, in one revision.</summary>
+/// <summary>
+/// Handles an upload on the leader: the writes that a device made offline, which are merged into the rows in one
+/// revision. A device numbers its uploads, and the cluster remembers the last one. An upload that neither repeats nor
+/// follows that one is rejected as "out of step".
+/// </summary>
 internal sealed class UploadWrite(UploadInput input) : Write
 {
-    // What the last preparation has reserved under the caller's limit on stored bytes.
+    // The caller's quota of stored bytes that Prepare has reserved. It is held until the upload is decided. Prepare may
+    // run again, so it first releases what an earlier run reserved.
     private StoredBytes.Reservation? _space;
 
     /// <summary>The error code that the response has for a rejected write of an upload.</summary>

@@ -6,6 +6,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Devices;
 
+/// <summary>The JSON response to a device's upload of offline writes. It lists only the rejected writes.</summary>
 [Described(Name = "UploadResult")]
 internal sealed record UploadResultBody(long Revision, RejectedWriteBody[] Refused)
 {
@@ -16,6 +17,7 @@ internal sealed record UploadResultBody(long Revision, RejectedWriteBody[] Refus
         );
 }
 
+/// <summary>A rejected write, under the id that the device gave it, with the row that caused the rejection.</summary>
 internal sealed record RejectedWriteBody(
     string Id,
     [Described(Words = typeof(RejectionKind))] string Code,

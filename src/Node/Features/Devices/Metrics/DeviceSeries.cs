@@ -10,7 +10,7 @@ internal static class DeviceSeries
     public static readonly SeriesDefinition UploadWrites = _all.Counter(
         "raftcluster_upload_writes_total",
         "Writes that devices uploaded while this node was the leader, by outcome: applied, or the rejection code.",
-        10,
+        10, // The maximum number of series: one for each outcome.
         "outcome"
     );
 

@@ -4,11 +4,13 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Stores a room's write as ordinary rows, so quotas, guards and sites treat it like any other write. The write may be
-/// conditional on a witness: an existing row of the document, which proves that the document was not removed.
+/// Builds the transaction that adds and removes rows of a Yjs document. They are ordinary rows, so quotas, locks and
+/// sites treat it like any other write. The write may be conditional on a witness: an existing row of the document,
+/// which proves that the document was not removed meanwhile.
 /// </summary>
 internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
 {
+    // Replaces the write's own witness if that row was deleted, as when old rows were merged into one.
     private ReadOnlyMemory<byte>? _otherWitness;
 
     /// <summary>The witness's key; empty if the document has no rows yet, so that the write has no condition.</summary>

@@ -64,8 +64,9 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             WarnOfEffects(name, write);
         }
 
-        // Editors reconnect after Restart and Later. IsForSpace tells the room that a fold may help. A permanent
-        // rejection has the close code Rejected plus an HTTP status.
+        // Editors reconnect after the close codes Restart and Later. A permanent rejection has the code Rejected plus
+        // an HTTP status. IsForSpace tells the room that a fold may help: replacing the document's many rows with one
+        // editor's complete state, which is usually smaller.
         return problem switch
         {
             null => null,

@@ -12,10 +12,13 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
     private const int ChunkSize = 32 << 10;
 
-    /// <summary>A response from more bytes of rows than this needs the permit for long messages.</summary>
+    /// <summary>Responses that are built from more bytes of rows than this are built one at a time.</summary>
     private const int LongResponseBytes = 256 << 10;
 
-    /// <summary>Runs until the editor is closed, or has left.</summary>
+    /// <summary>
+    /// Runs until the editor is closed, or has left. One loop passes the socket's messages to the room, and another
+    /// sends what the room has queued in the <see cref="Editor"/>.
+    /// </summary>
     public async Task RunAsync()
     {
         var receiving = ReceiveAsync();

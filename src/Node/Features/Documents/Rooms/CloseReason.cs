@@ -46,7 +46,7 @@ internal sealed record CloseReason(int Code, string Reason)
     public static CloseReason Full { get; } =
         TooLarge($"beyond {DocumentLimits.Rows >> 20} MiB of rows a document takes only removals");
 
-    /// <summary>The document's outlines, which the leader keeps in memory, have too many ranges.</summary>
+    /// <summary>The leader tracks a document's edits as ranges of Yjs ids (clocks), and has too many.</summary>
     public static CloseReason Fragmented { get; } =
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
@@ -58,7 +58,8 @@ internal sealed record CloseReason(int Code, string Reason)
         TooLarge("too many save checks (message 102) wait for the response to sync step 1");
 
     /// <summary>
-    /// Whether a write was rejected for exceeding a table's quota, so that a fold of the rows may help.
+    /// Whether a write was rejected for exceeding a table's quota. Replacing the document's rows with an editor's
+    /// complete state (a fold) may then free enough space.
     /// </summary>
     public bool IsForSpace { get; init; }
 

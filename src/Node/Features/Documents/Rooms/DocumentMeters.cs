@@ -5,6 +5,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>The counters of a node's document rooms.</summary>
 internal sealed class DocumentMeters
 {
+    /// <summary>How often an editor's complete state has replaced a document's rows.</summary>
     public Tally Folds { get; } = new();
 
     /// <summary>Damaged messages, and rows that are not valid updates.</summary>

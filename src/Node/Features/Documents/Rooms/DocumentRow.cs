@@ -6,7 +6,7 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>A validated Yjs update, with its outline.</summary>
+/// <summary>A validated Yjs update, with its outline: the ids of the content that it inserts and removes.</summary>
 internal sealed record DocumentUpdate(byte[] Bytes, UpdateOutline Outline);
 
 /// <summary>Names a document, whose rows have the keys <c>{name}#{random}</c>.</summary>

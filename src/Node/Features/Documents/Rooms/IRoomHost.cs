@@ -3,7 +3,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// What open rooms need from their node besides the change feed: checks, writes, and failure handling.
+/// What a room, a Yjs document that is open on the leader, needs from its node besides the change feed: checks, writes,
+/// and failure handling.
 /// </summary>
 internal interface IRoomHost
 {

@@ -91,6 +91,7 @@ internal sealed class Presence
     public bool AreAllFromClientsOf(Editor editor, ClockSet clocks) =>
         Array.TrueForAll(clocks.Ranges.ToArray(), range => _clients.GetValueOrDefault(range.Client)?.Owner == editor);
 
+    /// <summary>Forgets the clients that left longer ago than the retention time.</summary>
     public void Forget(TimeSpan now)
     {
         foreach (var (client, entry) in _clients)

@@ -28,7 +28,7 @@ internal sealed class SharedMessage(Reservation reservation)
 /// The memory that a room (an open document) has reserved in the node's budget. It counts against the share of the
 /// token that opened the room. If that share is used up, it moves to the token of an editor that may write.
 /// </summary>
-/// <param name="state">For the outlines of its rows, its presence, and the updates that wait to be stored.</param>
+/// <param name="state">For what it knows of its rows and its editors, and the updates that wait to be stored.</param>
 /// <param name="messages">The pool for what waits to be sent.</param>
 internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
 {

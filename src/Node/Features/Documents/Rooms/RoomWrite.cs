@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// An editor's message that waits for a write: an update, a fold, or a save check. A save check (message 102) is echoed
-/// to the editor once its earlier updates are committed.
+/// A message from an editor of a Yjs document, which waits in the <see cref="WriteQueue"/>. It is an update (one edit),
+/// a fold (the editor's complete state, which replaces the document's rows), or a save check (a message that is echoed
+/// to the editor once its earlier updates are committed).
 /// </summary>
 /// <param name="From">The editor.</param>
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>

@@ -1,6 +1,10 @@
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>What a room remembers of a row. The updates themselves stay in the store.</summary>
+/// <summary>
+/// What a room (an open Yjs document) remembers of one of the document's rows. A row has Yjs updates, which stay in the
+/// store. Yjs identifies each inserted element by a client id and a counter, the clock. An outline lists the ranges of
+/// clocks that updates insert and remove, which is enough to tell whether one update contains another.
+/// </summary>
 /// <param name="Id">What follows the prefix in its key.</param>
 /// <param name="Revision">The revision that wrote it.</param>
 /// <param name="Size">About how many bytes it has.</param>
@@ -38,8 +42,8 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
 }
 
 /// <summary>
-/// What an open document knows of its committed rows: their sizes and their outlines (the ranges of clocks that they
-/// insert and remove), without their content.
+/// The committed rows of an open document. The room uses their outlines to find the rows that an editor lacks, and
+/// those that a fold can replace with an editor's complete state.
 /// </summary>
 internal sealed class StoredRows
 {

@@ -3,14 +3,18 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Retains the history that subscriptions have not delivered yet.</summary>
+/// <summary>
+/// Tells the compaction of history which revisions the subscriptions have not delivered yet, and so still need. Each
+/// subscription holds them for at most the time in its definition's <c>Hold</c>.
+/// </summary>
 internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHistoryHolder
 {
     public IEnumerable<HistoryHold> HoldsIn(IRowReader rows)
     {
         foreach (var subscription in SubscriptionRow.Names(rows).Select(name => SubscriptionRow.Find(rows, name)!))
         {
-            // The oldest event needs its row as it was before. A lost subscription needs nothing.
+            // Next is the oldest revision with unfinished events. An event also shows its row before the change, so it
+            // needs the revision before. If that is compacted already, the subscription is lost, and holds nothing.
             var next = subscription.ReadProgress(rows).Next;
             long? needed = EventRenderer.HasRevision(rows, next) ? next - 1 : null;
             yield return new HistoryHold(subscription.Name, needed, subscription.Definition.Hold);

@@ -176,8 +176,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         if (stored is not null && (input.Owner ?? stored.Token) == stored.Token)
         {
-            // Naming the creator makes it the only reader that may take events. Another reader may repeat such a
-            // definition, but that changes nothing.
+            // The owner stays. But a request that names it explicitly sets IsStated, which forbids other read-only
+            // tokens to take events. That takes effect only if the caller may manage the subscription.
             var mayManage =
                 SubscriptionChecks.AuthorizeUse(request.Caller, Name, input.Definition, stored, SubscriptionUse.Manage)
                 is null;
@@ -185,10 +185,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         var token = input.Owner ?? request.Caller?.Name;
-        // Dead letters count against the owner's quota, unless an administrator owns the subscription itself.
+        // Dead letters count against the owner's quota, unless the caller is an administrator and owns it itself.
         var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
-        // A new subscription gets event ids that differ from those of all others. An existing one keeps the form of its
-        // events, because its receivers already know it.
+        // HasOwnIds and MadeWith select the newest form of events. An existing subscription keeps its stored values,
+        // because its receivers already know the older form.
         var basis = stored ?? SubscriptionOwner.None with { HasOwnIds = true, MadeWith = EntryCodec.Format };
         return basis with
         {

@@ -7,7 +7,9 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>An event whose last attempt has failed.</summary>
+/// <summary>
+/// A subscription's event whose last attempt has failed. It is stored until it is replayed or discarded.
+/// </summary>
 /// <param name="Revision">The revision of its change.</param>
 /// <param name="Position">The index of its change within that revision.</param>
 /// <param name="Time">The time of the change, in microseconds since 1970 (UTC).</param>

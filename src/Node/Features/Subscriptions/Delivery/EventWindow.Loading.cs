@@ -21,7 +21,7 @@ internal sealed partial class EventWindow
     /// <summary>Resumes from saved progress.</summary>
     /// <param name="saved">The progress.</param>
     /// <param name="laneRule">A hash of the definition's options that assign events to lanes.</param>
-    /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
+    /// <param name="budget">Its part of the node's memory; with null, only the window's fixed limits apply.</param>
     public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)
     {
         _budget = budget;
@@ -29,7 +29,8 @@ internal sealed partial class EventWindow
         Lanes = new Lanes(MarkChanged);
         _readUpTo = _savedUpTo = saved.Reached;
 
-        // A parked lane is a key whose events from some position on were skipped, and must still be read.
+        // A lane is the queue of one key's events. It is parked if its events from some position on were skipped while
+        // the key was blocked, and must still be read.
         foreach (var (lane, from) in saved.Parked)
         {
             Parked.Park(lane, from);
@@ -50,6 +51,7 @@ internal sealed partial class EventWindow
 
     private bool HasMemoryForSavedEvent => _budget is null || _budget.MayLoad(Bytes);
 
+    // Puts one unfinished event of the saved progress back into the window, if there is memory for it.
     private void Load(OpenEvent open)
     {
         var hasMemory = HasMemoryForSavedEvent;

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </content>
 internal sealed partial class EventWindow
 {
-    // The changes from _savedUpTo on.
+    // The unlisted changes: those from _savedUpTo on, which no save lists one by one.
     private readonly SortedSet<EventPosition> _unlisted = [];
 
     // The events that were listed, changed or removed since the last save.
@@ -85,16 +85,19 @@ internal sealed partial class EventWindow
 
         var progress = new SubscriptionProgress(cluster, Reached) { Open = open, LaneRule = _laneRule };
 
-        // A changed event that is no longer open has left the window. Finally, add the parked (skipped) keys.
+        // A changed event that is no longer open has left the window, so the delta lists it as closed.
         var delta = new ProgressDelta(progress)
         {
             Closed = isSnapshot ? [] : [.. changed.Except(open.Select(static listed => listed.Place))],
         };
+
+        // Parked lanes are keys whose events were skipped while they were blocked, and must still be read.
         return Parked.AddTo(delta, isSnapshot);
     }
 
     private bool IsListed(PendingEvent pending) => pending.IsLetter || pending.Position < _savedUpTo;
 
+    // Includes a changed event in the next delta, unless it is unlisted.
     private void MarkChanged(PendingEvent pending)
     {
         if (IsListed(pending))

@@ -16,6 +16,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
 {
     private EventReader? _reader;
 
+    // This class is its own reader's sink. It passes the events on to the window, which Ledger.Use locks.
     bool IEventSink.IsFull =>
         subscription.Ledger.Use(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
 
@@ -51,8 +52,8 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
             );
         }
 
-        // The refill must get as far as the first reader, so it awaits the last revision that this has completed. When
-        // this refill has ended, other lanes may wait for the next one, which also counts as more to read.
+        // The refill must catch up with the first reader, so it reads at least to the last revision that the first
+        // reader has completed. If the refill has ended, return true too: other lanes may wait for the next one.
         return await _reader!.ReadAsync(awaited: firstReader - 1, cancellation) || !IsRefilling();
     }
 

@@ -11,9 +11,13 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// calls <c>OnSaved</c> once they are applied.
 /// </summary>
 /// <remarks>
-/// A letter passes through three sets of the ledger. In <c>PendingDeadLetters</c> it waits to be written. A replay puts
-/// it into <c>Window.Letters</c>, for another delivery. After that it waits in <c>RedeliveredLetters</c> to be removed.
-/// With <c>StopsOnFailure</c>, a written letter enters <c>Window.Letters</c> at once, like a replayed one.
+/// The ledger is the subscription's delivery state in memory, and its window has the unfinished events. A letter passes
+/// through three of the ledger's sets:
+/// <list type="number">
+/// <item><c>PendingDeadLetters</c>: it waits to be written.</item>
+/// <item><c>Window.Letters</c>: a replay has queued it again, or it blocks its key (<c>StopsOnFailure</c>).</item>
+/// <item><c>RedeliveredLetters</c>: it was delivered after all, and its rows wait to be removed.</item>
+/// </list>
 /// </remarks>
 internal sealed class LetterKeeper(Subscription subscription, SubscriptionServices services)
 {
@@ -47,13 +51,15 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         );
     }
 
-    /// <summary>Call it before proposing to remove letters, because the outcome may be unknown.</summary>
-    public void DoubtCount() => _mustRecount = true;
+    /// <summary>
+    /// Has the letters counted again unless <see cref="OnSaved"/> follows. Call it before proposing to remove letters,
+    /// because the outcome may be unknown.
+    /// </summary>
+    public void RequireRecount() => _mustRecount = true;
 
     /// <summary>
-    /// Opens a reservation of memory for dead letters that are listed or written. The pool gives each name a share.
-    /// This uses another name than the deliveries, so that webhook requests that hang block neither listing nor
-    /// writing.
+    /// Opens a memory reservation for listing or writing dead letters. It uses a share of the pool of its own, so that
+    /// deliveries to a webhook that hangs can't use up the memory for letters.
     /// </summary>
     public Reservation Reserve() => services.Budgets.SubscriptionEvents.Open($"{subscription.BudgetOwner}/letters");
 
@@ -66,6 +72,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         && !ledger.RedeliveredLetters.Contains(position)
         && Find([position]).Count > 0;
 
+    /// <summary>Queues all stored dead letters for another delivery.</summary>
     /// <returns>False if the node lacks the memory for the letters.</returns>
     public bool TryStartReplay()
     {

@@ -6,6 +6,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Writes a subscription's progress and its dead letters to the Raft log, so that a new leader continues from there.
+/// The progress comes from the ledger, the delivery state in the leader's memory. A dead letter is a stored copy of an
+/// event whose last attempt has failed.
 /// </summary>
 /// <remarks>
 /// Workers' requests save their claims and verdicts, and <c>SubscriptionUpkeep</c> saves at each tick. A save normally
@@ -13,6 +15,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// write or remove, and for a position that has merely moved past changes which are no events of this subscription.
 /// That is less urgent, but the subscription would otherwise hold their history.
 /// </remarks>
+/// <param name="keeper">Builds and counts the rows of dead letters.</param>
 /// <param name="loaded">The progress that the store had when the subscription started.</param>
 #pragma warning disable CA1001 // The semaphore has no handle, and late callers may still use it.
 internal sealed class ProgressSaver(
@@ -55,7 +58,7 @@ internal sealed class ProgressSaver(
             async () =>
             {
                 subscription.Ledger.Change(static ledger => ledger.ForgetLetters());
-                keeper.DoubtCount();
+                keeper.RequireRecount();
                 return await ProposeAsync([DeadLetters.RemoveAll(subscription.Name)], progress: null, cancellation)
                     && await SaveChangesAsync(cancellation);
             },
@@ -144,7 +147,7 @@ internal sealed class ProgressSaver(
             var lettersToRemove = keeper.Find(redelivered);
             if (redelivered.Count > 0)
             {
-                keeper.DoubtCount();
+                keeper.RequireRecount();
             }
 
             List<Operation> rows =
@@ -158,7 +161,7 @@ internal sealed class ProgressSaver(
                 return false;
             }
 
-            // Encode may now write the next save as a delta on top of this one. Otherwise it writes all progress.
+            // The store has this save, so the next one may list only what has changed since.
             _progressWriter.Confirm();
             _saved = state;
             if (rows.Count == 0)

@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 internal sealed class ProgressWriter
 {
-    /// <summary>What a delta takes besides its events and lanes.</summary>
+    /// <summary>The size of a delta's fixed fields, as a number of events.</summary>
     private const int DeltaOverhead = 3;
 
-    /// <summary>The stored deltas may always reach this size.</summary>
+    /// <summary>The deltas may reach this total size even if a snapshot would be smaller.</summary>
     private const int MinDeltasSize = 64;
 
     // The size of the deltas since the last snapshot; null before the first snapshot.
@@ -23,7 +23,7 @@ internal sealed class ProgressWriter
     private bool _isConfirmed;
 
     /// <summary>Encodes the next save.</summary>
-    /// <param name="ledger">The subscription's state.</param>
+    /// <param name="ledger">The subscription's delivery state. Its window has the unfinished events.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
     /// <param name="stateVersion">The cluster's state version.</param>
     public (ProgressPart Part, byte[] Content) Encode(
@@ -34,6 +34,8 @@ internal sealed class ProgressWriter
     {
         // Null if there is nothing that a delta could build on.
         var storedSize = _isConfirmed ? _deltasSize : null;
+
+        // Until Confirm is called, this save may have failed, and the next one must then be a snapshot.
         _isConfirmed = false;
         _deltasSize = null;
         if (!Writable.At(stateVersion).ProgressDeltas)

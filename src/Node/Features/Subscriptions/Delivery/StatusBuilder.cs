@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Derives a subscription's status from its ledger and the history.</summary>
+/// <summary>
+/// Builds the status that the API and the metrics report for a subscription. It reads the ledger, which is the leader's
+/// delivery state, and the ledger's window, which has the unfinished events in memory.
+/// </summary>
 internal static class StatusBuilder
 {
     /// <summary>Call it under the lock of the ledger.</summary>
@@ -16,9 +19,9 @@ internal static class StatusBuilder
         // from next - 1.
         var next = ledger.Window.Next;
         var events = ledger.Window.Events;
-        var behind = Math.Max(0, rows.Position.Revision - next + 1);
+        var revisionsBehind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.HasRevision(rows, next);
-        var since = TimeOfOldestChange(ledger.Window, rows, isInHistory: behind > 0 && !isLost);
+        var since = TimeOfOldestChange(ledger.Window, rows, isInHistory: revisionsBehind > 0 && !isLost);
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
         // FailingSince is when the current series of failures began; 0 if the last attempt succeeded.
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
@@ -31,13 +34,16 @@ internal static class StatusBuilder
             State = ledger.PauseReason is null ? SubscriptionState.Active : SubscriptionState.Paused,
             Reason = ledger.PauseReason,
             Next = next,
-            Lag = new SubscriptionLag(behind, seconds),
+            Lag = new SubscriptionLag(revisionsBehind, seconds),
             Open = events.Count(),
             Claimed = events.Count(static pending => pending.IsClaimed),
             Retrying = events.Count(static pending => pending.HasFailed),
             Dead = subscription.Letters.Stored.Count,
             DeadBytes = subscription.Letters.Stored.Bytes,
-            Held = behind > 0 ? new HistoryHeld(next - 1, seconds, subscription.Definition.Hold.TotalSeconds) : null,
+            Held =
+                revisionsBehind > 0
+                    ? new HistoryHeld(next - 1, seconds, subscription.Definition.Hold.TotalSeconds)
+                    : null,
             FailingSeconds = ledger.FailingSince > 0 && events.Any() ? SecondsOf(failing) : null,
             LastFailure = ledger.LastFailure,
             Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.DeadLettered),

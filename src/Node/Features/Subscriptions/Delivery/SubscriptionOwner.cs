@@ -6,9 +6,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// The owner of a subscription: a row of <see cref="SystemTables.SubscriptionInfo"/>. A subscription from before state
-/// version 6 has none, until an administrator names an owner.
+/// The token that owns a subscription, stored as a row of <see cref="SystemTables.SubscriptionInfo"/>. The owner may
+/// change the subscription even if it can only read the rows. The row also tells which release created the
+/// subscription, because older ones keep their form of events.
 /// </summary>
+/// <remarks>
+/// Before state version 6 there was no such row, so those subscriptions have <see cref="None"/> until an administrator
+/// names an owner. Release 0.4.0 (state version 6) writes only the three parameters. Later ones add
+/// <see cref="IsStated"/> and <see cref="MadeWith"/>.
+/// </remarks>
 /// <param name="Token">The token's name; null when the nodes required no token.</param>
 /// <param name="HasQuota">Whether its dead letters count against that token's <see cref="LetterQuota"/>.</param>
 /// <param name="HasOwnIds">
@@ -21,15 +27,12 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStated { get; init; }
 
-    /// <summary>
-    /// The newest state version of the release that made the row. Release 0.4.0 writes none, and ignores this member
-    /// and <see cref="IsStated"/>.
-    /// </summary>
+    /// <summary>The newest state version of the release that created the subscription; null up to 0.4.0.</summary>
     public int? MadeWith { get; init; }
 
     /// <summary>
-    /// Whether other readers must not take its events. A row of release 0.4.0 does not say whether its owner was
-    /// stated, so it stays closed to them unless an administrator created it for nobody else.
+    /// Whether other read-only tokens are forbidden to take its events. That holds once a request has named the owner.
+    /// Release 0.4.0 did not record that, so its subscriptions are exclusive whenever the owner has a quota.
     /// </summary>
     [JsonIgnore]
     public bool IsExclusive => IsStated || (MadeWith is null && HasQuota);

@@ -25,8 +25,9 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         ];
 
     /// <summary>
-    /// Reads its saved progress. After a restore to a revision there may be none. It then starts from its creation. The
-    /// cluster id 0 differs from this cluster's, which makes it pause like any restored subscription.
+    /// Reads the subscription's saved progress. After a restore to a revision there may be none, and it then starts at
+    /// the first change after its creation. The cluster id 0 is not this cluster's, so it starts paused, like any
+    /// restored subscription.
     /// </summary>
     public SubscriptionProgress ReadProgress(IRowReader rows) =>
         rows.ProgressOf(Name, ProgressPart.Position) is { } record
@@ -38,7 +39,8 @@ internal sealed record SubscriptionRow(string Name, Row Row)
     /// </summary>
     public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
     {
-        // It is still delivering the rows that existed at its start, or the history that would tell is gone.
+        // Next is the oldest revision with unfinished events. It equals RowsAt while the rows that existed at the
+        // subscription's start are being delivered. If the history at Next is gone, a backlog can't be ruled out.
         if (progress.Next == progress.RowsAt || !EventRenderer.HasRevision(rows, progress.Next))
         {
             return true;

@@ -2,7 +2,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>A subscription's periodic work: it saves at each tick, and now and then looks for trouble.</summary>
+/// <summary>
+/// A subscription's periodic work on the leader. <c>SubscriptionManager</c> calls <see cref="Tick"/>, which wakes the
+/// loop in <see cref="RunAsync"/>. Each tick saves the delivery state (the ledger) if it has changed. Every few ticks,
+/// the loop also checks the definition, and keeps keys whose events fail from holding up the others.
+/// </summary>
+/// <remarks>
+/// The subscription's position is how far it has read the change log. It also moves past changes that are no events of
+/// this subscription. Saving that alone is not urgent, so only the ticks with <c>savesPosition</c> do it.
+/// </remarks>
 internal sealed partial class SubscriptionUpkeep(Subscription subscription, SubscriptionServices services)
 {
     private readonly Signal _ticked = new();
@@ -15,7 +23,7 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
     private bool _hasLoggedDiscard;
 
     /// <summary>Triggers the periodic work: handling timeouts, and saving what has changed.</summary>
-    /// <param name="savesPosition">Whether to save even if the only progress is skipped, irrelevant changes.</param>
+    /// <param name="savesPosition">Whether to save even if only the position has moved, and to run the checks.</param>
     public void Tick(bool savesPosition)
     {
         if (savesPosition)
@@ -34,7 +42,6 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
         {
             await _ticked.Next.WaitAsync(subscription.Stopped);
             var savesPosition = Interlocked.Exchange(ref _savesPosition, false);
-            // Only every few ticks save the position. The less urgent checks run on the same ticks.
             if (savesPosition)
             {
                 PauseIfInvalidAndLog();
@@ -42,16 +49,20 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
                 subscription.Ledger.Change(IsolateFailingKeys);
             }
 
+            // Change also ends the claims that have expired, and makes due retries ready.
             var hasLetters = subscription.Ledger.Change(static ledger =>
                 ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any()
             );
-            // Letters to write or remove may not raise the version either, so they need the same kind of save. One that
-            // fails is repeated at a later tick.
+            // An ordinary save does not look for dead letters to write or remove, but one with savesPosition does. A
+            // save that fails is repeated at a later tick.
             _ = await subscription.Saver.SaveAsync(subscription.Stopped, savesPosition || hasLetters);
         }
     }
 
-    /// <summary>Keeps failing keys from using up the history or the window of all other keys.</summary>
+    /// <summary>
+    /// Keeps the events of failing keys from outliving their history, which would stop the whole subscription, and from
+    /// filling the window: the limited set of unfinished events in memory.
+    /// </summary>
     private void IsolateFailingKeys(Ledger ledger)
     {
         if (services.HistoryRetention is { } retention)

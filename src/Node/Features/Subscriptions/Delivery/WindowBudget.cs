@@ -4,10 +4,13 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Limits the memory of one <see cref="EventWindow"/>, the unfinished events that the leader has loaded for a
-/// subscription. All windows share one pool. Large windows without consumers may fill half of it, and those with
-/// consumers three quarters. The last quarter gives every subscription a small window, so that none starves. The pool
-/// can be overdrawn, which makes its available size negative. Not thread-safe.
+/// subscription. All windows share one pool. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// A window has consumers if workers or a webhook are taking its events. Large windows without consumers may fill half
+/// of the pool, and those with consumers three quarters. The last quarter gives every subscription a small window, so
+/// that none starves. The pool can be overdrawn, which makes its available size negative.
+/// </remarks>
 /// <param name="pool">The memory of all windows.</param>
 internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
 {
@@ -40,9 +43,9 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
             (IsSmall: false, hasConsumers: true) => bytes < AvailableBeforeLastQuarter,
             (IsSmall: false, hasConsumers: false) => pool.Available > Total / 2,
 
-            // A small window may grow when the pool is short, and with consumers even overdraw it. It still needs a
-            // limit, because one event with a long key can be far larger than a small window. With consumers that is
-            // twice the pool. Without, they leave half of the last quarter to the windows that somebody waits for.
+            // A small window still needs a limit, because one event with a long key can be far larger than SmallWindow.
+            // With consumers, it may grow until the windows together use twice the pool's size. Without consumers, it
+            // leaves an eighth of the pool to the windows that have some.
             (IsSmall: true, hasConsumers: true) => pool.Available > -Total,
             (IsSmall: true, hasConsumers: false) => pool.Available > Total / 8,
         };

@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// A request must not report "no events" only because the reader lags. For example, the store is at revision 20, and
 /// the reader sleeps at 17. <see cref="CatchUpAsync"/> then wakes the reader, which reads to 20 and wakes the request.
 /// </remarks>
+/// <param name="shared">The subscription's delivery state, which has the window and receives the events.</param>
+/// <param name="start">The saved progress, which says where reading starts.</param>
 internal sealed class WindowFiller(
     Subscription subscription,
     SharedLedger shared,
