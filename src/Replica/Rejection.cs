@@ -30,8 +30,8 @@ internal sealed record Rejection(string Code, string? Detail, ReplicaKey? Row, I
         );
 
     /// <summary>
-    /// Whether the cluster may have the write all the same. Only the text of <see cref="Undone"/> rules that out, so
-    /// the one text that release 0.3.0 stored for both cases counts as uncertain.
+    /// Whether the cluster may have applied the write nevertheless. Only the stored text tells <see cref="Undone"/>
+    /// from <see cref="Uncertain"/>. Release 0.3.0 stored a third text for both, which counts as uncertain.
     /// </summary>
     public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
 

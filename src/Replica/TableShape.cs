@@ -3,7 +3,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Replica;
 
-/// <summary>A table's columns, which the device uses to present rows as the cluster's reads do.</summary>
+/// <summary>
+/// A table's columns, as a device knows them. The device uses them to present its local rows as a read from the cluster
+/// would: with the current columns and their defaults.
+/// </summary>
 internal sealed class TableShape
 {
     /// <summary>Represents the columns of a table that does not exist.</summary>
@@ -54,14 +57,15 @@ internal sealed class TableShape
             return Free;
         }
 
-        // Store the revision as a property of the first column, where release 0.3.0 ignores it.
+        // Insert the revision into the first column's object, as in [{"definedAt":12,"name":…}]. So the text remains an
+        // array of columns, which release 0.3.0 can still read from the device's file.
         var text = columns.GetRawText();
         return revision is not null && text.StartsWith("[{", StringComparison.Ordinal)
             ? FormattableString.Invariant($"[{{\"definedAt\":{revision},{text[2..]}")
             : text;
     }
 
-    /// <summary>Whether the cluster merges a column's changes, and does not compare its values.</summary>
+    /// <summary>Whether the cluster combines concurrent changes of a column, as for a sum or a set.</summary>
     public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.IsMerged == true;
 
     /// <summary>Fits a row from the feed to the current columns. Older nodes send rows as they are stored.</summary>

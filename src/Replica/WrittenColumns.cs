@@ -12,6 +12,7 @@ namespace RaftCluster.Replica;
 /// </remarks>
 internal sealed class WrittenColumns
 {
+    // The written columns, and their last values. A column that was removed is only in _names.
     private readonly HashSet<string> _names = new(StringComparer.Ordinal);
     private readonly RowJson _values = new(json: null);
 

@@ -36,9 +36,14 @@ internal sealed record ColumnKind(
 
     public static ColumnKind Any { get; } = new("any", JsonValueKind.Undefined);
 
-    /// <summary>It is a format and no type, because older clients reject a type that they don't know.</summary>
+    /// <summary>A timestamp. It is a string with a format, because older clients reject an unknown type.</summary>
     public static ColumnKind Time { get; } =
-        new("string", JsonValueKind.String, new(StoredTime.Format, TimeText.Convert, StoredTime.Matches), 7);
+        new(
+            "string",
+            JsonValueKind.String,
+            new(StoredTime.Format, TimeText.Convert, StoredTime.Matches),
+            FirstStateVersion: 7
+        );
 
     public static IReadOnlyList<ColumnKind> All { get; } = [String, Number, Boolean, Object, Array, Any, Time];
 
@@ -61,7 +66,7 @@ internal sealed record ColumnKind(
     /// <summary>Whether a stored value, which is valid JSON, has this type and format.</summary>
     public bool Holds(ReadOnlySpan<byte> json) => Accepts(KindOf(json)) && Format?.IsStored(json) != false;
 
-    /// <summary>Its word in messages.</summary>
+    /// <summary>Its name in error messages.</summary>
     public override string ToString() => Format?.Name ?? Name;
 
     private static JsonValueKind KindOf(ReadOnlySpan<byte> json) =>

@@ -3,8 +3,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// Accesses the cache's table. A missing table reads as empty and the first write creates it, so only that write needs
-/// a leader.
+/// Reads and writes the rows of the distributed cache, in a table without a leader. A missing table reads as empty, and
+/// the first write creates it. Only that write needs the cluster to have a leader.
 /// </summary>
 internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan? timeout)
 {
@@ -35,6 +35,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         }
     }
 
+    /// <summary>Sets a row's time to live, without writing its value.</summary>
     /// <returns>The revision of the write whose expiry was moved; null if there is no row, or a newer one.</returns>
     internal async Task<long?> TouchAsync(string key, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
@@ -67,8 +68,9 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         _rows.ListAsync(new RangeQuery { Prefix = prefix, KeysOnly = true }, _read, cancellationToken);
 
     /// <summary>
-    /// Whether a node has rejected the client's retry because the row was written after the first attempt began. That
-    /// later write has replaced the row, so it is the same whether or not the first attempt was applied.
+    /// Whether a later write has made this one irrelevant. The client got no response to its first attempt, and a node
+    /// has rejected the retry because the row was written meanwhile. The row then has that later value, whether or not
+    /// the first attempt was applied.
     /// </summary>
     private static bool IsSuperseded(OutcomeUnknownException repeated) =>
         repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace RaftCluster.Extensions.Caching;
 
-/// <summary>The expiration policy of a cache entry.</summary>
+/// <summary>
+/// The expiration policy of a cache entry, which is implemented as the time to live (TTL) of its row. A sliding
+/// expiration ends the entry when it was not accessed for that long, so accesses must extend the TTL.
+/// </summary>
 /// <param name="Until">The absolute expiration in Unix milliseconds; null for none.</param>
 /// <param name="Sliding">The sliding expiration in milliseconds; null for none.</param>
 internal readonly record struct Expiry(long? Until, long? Sliding)
@@ -42,8 +45,8 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
             return false;
         }
 
-        // The row must last for the sliding expiration from now on. But if its absolute expiration leaves no more than
-        // the slack to gain, the write is not worth it.
+        // The row must last for the sliding expiration from now on. But the TTL never passes the absolute expiration,
+        // so skip the write if the row already lasts until then, give or take the slack.
         var untilAbsolute = (Until ?? long.MaxValue) - now;
         return time.TotalMilliseconds < Math.Min(sliding, untilAbsolute - Slack(sliding));
     }

@@ -7,6 +7,7 @@ namespace RaftCluster.Extensions.Caching;
 /// is split into chunks in further rows. A write that replaces a short entry, or creates a new one, need not look for
 /// leftover chunks. Thread-safe.
 /// </summary>
+/// <remarks>A row's version counts its writes from 1, and its revision tells when it was last written.</remarks>
 internal sealed class ShortEntries
 {
     /// <summary>

@@ -17,8 +17,12 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
 
     internal ConfigurationRows Without(string key) => new(Rows.Remove(key));
 
-    /// <summary>All values. The row with the longer key wins: objects merge, and any other value replaces.</summary>
-    /// <param name="mergesArrays">Whether such a value replaces only the settings that it has itself.</param>
+    /// <summary>
+    /// Combines all rows into one set of settings. A row with a longer key overrides one with a shorter key:
+    /// <c>app/Mail/Port</c> wins over the port in the JSON of <c>app/Mail</c>. Objects are merged, and an array or a
+    /// single value replaces the whole section.
+    /// </summary>
+    /// <param name="mergesArrays">Whether an array or a single value leaves the section's other settings.</param>
     internal Dictionary<string, string?> Flatten(bool mergesArrays)
     {
         var all = new Dictionary<string, string?>(_paths);

@@ -3,9 +3,18 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Extensions.Configuration;
 
 /// <summary>
-/// Heuristics that distinguish JSON with a typo from text that merely starts with a bracket, such as templates, routes,
-/// patterns and IPv6 addresses.
+/// Guesses whether a configuration row that is not valid JSON was meant as JSON, or is a text that merely starts with a
+/// bracket, such as a template, a route, a pattern or an IPv6 address.
 /// </summary>
+/// <remarks>
+/// <c>RowReader</c> tries to parse a text if any of these three tests holds. If that fails, the strictest test that
+/// holds decides:
+/// <list type="bullet">
+/// <item><see cref="BeginsAsJson"/>, as for <c>{"Port":25</c>: the row is an error.</item>
+/// <item><see cref="ResemblesJson"/>, as for <c>{Port:25}</c>: the row is reported as doubtful.</item>
+/// <item><see cref="MayBeJson"/>, as for <c>{0} items</c>: the row is plain text.</item>
+/// </list>
+/// </remarks>
 internal static partial class JsonHeuristics
 {
     private const RegexOptions Options = RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture;

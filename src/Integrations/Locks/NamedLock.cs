@@ -6,8 +6,8 @@ using RaftCluster.Client;
 namespace Medallion.Threading.RaftCluster;
 
 /// <summary>
-/// The cluster, name and options of a lock. The tilde is reserved for the names that this package generates, so that
-/// they never collide with a user's.
+/// The client, name and options of a distributed lock or semaphore. It maps any string to a name that the cluster
+/// accepts. The tilde is reserved for the names that this package generates, so that they never collide with a user's.
 /// </summary>
 internal sealed class NamedLock
 {

@@ -6,13 +6,13 @@ namespace RaftCluster.Replica.Storage;
 /// <param name="Revision">The revision of its last change.</param>
 internal readonly record struct SentRow(string Key, byte[]? Value, long Revision);
 
-/// <summary>The sync state of a scope.</summary>
+/// <summary>The sync state of a scope: a table and key prefix that the device replicates.</summary>
 /// <param name="Next">The first revision that the device lacks; null while its rows must be listed.</param>
 /// <param name="Shape">The table's columns, used to present its rows; null before the first listing.</param>
 internal sealed record ScopeState(long? Next, TableShape? Shape);
 
 /// <summary>The progress of a full listing of a scope, saved so that it can be resumed.</summary>
-/// <param name="History">The history of the revision.</param>
+/// <param name="History">Identifies the cluster's history that has the revision. A restore starts a new one.</param>
 /// <param name="Revision">The revision at which it reads.</param>
 /// <param name="Columns">The table's columns at the revision.</param>
 /// <param name="After">The token of its next page.</param>

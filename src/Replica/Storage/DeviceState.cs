@@ -16,7 +16,9 @@ internal sealed class DeviceState(SqliteFile file)
     /// <summary>The number of the last upload that got a response.</summary>
     public long Number { get; private set; }
 
-    /// <summary>A session token of the history; null until a node has named one.</summary>
+    /// <summary>
+    /// Identifies the history: the first session token that the device received in it; null before that.
+    /// </summary>
     public string? History { get; private set; }
 
     /// <summary>
@@ -64,7 +66,9 @@ internal sealed class DeviceState(SqliteFile file)
     public void RecordSynced(DateTimeOffset time) =>
         Change("UPDATE device SET synced = $1", time.ToUnixTimeMilliseconds());
 
-    /// <summary>Starts again as a new device, because the uploads of the old id are out of step.</summary>
+    /// <summary>
+    /// Starts again as a new device, because the device and the cluster disagree about the uploads of the old id.
+    /// </summary>
     public void AssignNewId() => Change("UPDATE device SET id = $1, number = 0", NewId());
 
     private void Change(string sql, params ReadOnlySpan<object?> values)

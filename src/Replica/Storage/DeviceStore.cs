@@ -1,9 +1,14 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
-/// Everything that a device stores. Its components may be used only inside <see cref="ReadAsync"/> or a write, which
-/// run one at a time.
+/// Everything that a device stores in its SQLite file. Its components may be used only inside <see cref="ReadAsync"/>
+/// or a write, which run one at a time.
 /// </summary>
+/// <remarks>
+/// Revisions are valid only within one history of the cluster, and a restore starts a new history. The device
+/// identifies the one that it follows by a session token (<c>history</c>). When the cluster rejects that token, the
+/// device leaves the history: it forgets all revisions, and downloads its rows again.
+/// </remarks>
 #pragma warning disable CA2213 // The semaphore has no handle, and late callers must still get through it.
 internal sealed class DeviceStore : IAsyncDisposable
 {
@@ -127,10 +132,7 @@ internal sealed class DeviceStore : IAsyncDisposable
             cancellation
         );
 
-    /// <summary>
-    /// Stores a cluster's response, unless the device has left that history in the meantime. A restore of the cluster
-    /// starts a new history.
-    /// </summary>
+    /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
     public Task WriteIfInHistoryAsync(string history, Action write, CancellationToken cancellation) =>
         WriteAsync(
             () =>

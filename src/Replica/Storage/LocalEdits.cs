@@ -44,7 +44,10 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
         Store(row, write, earlier?.Then(edit) ?? edit);
     }
 
-    /// <summary>Records the revision at which a range of writes was applied. The feed may have passed it.</summary>
+    /// <summary>
+    /// Records the revision at which the cluster applied a range of writes. Edits whose download has passed that
+    /// revision already are dropped at once.
+    /// </summary>
     public void Confirm(long first, long last, long revision) =>
         DropIfDownloaded(
             file.Query(

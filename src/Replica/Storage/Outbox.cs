@@ -10,9 +10,18 @@ namespace RaftCluster.Replica.Storage;
 /// <param name="Rows">Its changes, as JSON.</param>
 internal sealed record PendingWrite(long Seq, string Id, bool Wins, int Count, byte[] Rows);
 
+/// <summary>The values of the column <c>writes.state</c>. They are strings, so that the SQL stays constant.</summary>
+internal static class WriteState
+{
+    public const string Pending = "0";
+    public const string Applied = "1";
+    public const string Rejected = "2";
+}
+
 /// <summary>
-/// The queue of the device's writes, stored in SQLite. A write's <c>state</c> is pending (0), applied (1) or rejected
-/// (2). The outbox also keeps the count of pending writes.
+/// The queue of the device's writes, in the SQLite table <c>writes</c>. The app's write is added as pending, and is
+/// later packed into an upload. The cluster's response marks it as applied or rejected. A rejected write stays until
+/// the app retries or discards it.
 /// </summary>
 /// <param name="file">The device's file.</param>
 /// <param name="edits">The changes of those writes, which the device shows on top of the cluster's rows.</param>
@@ -30,6 +39,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>The maximum bytes of a write's changes, so that it fits in an upload by itself.</summary>
     public const int MaxWriteLength = MaxUploadLength - (2 * Envelope);
 
+    // The number of pending writes inside the open SQLite transaction, and as of the last commit.
     private int _uncommittedPending;
     private volatile int _pending;
 
@@ -40,17 +50,20 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     public long Newest => file.Value("SELECT max(seq) FROM writes") as long? ?? 0;
 
     /// <summary>Counts the pending writes in the file. This reads them all, so changes adjust the count.</summary>
-    public void Count() => _uncommittedPending = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;
+    public void Count() =>
+        _uncommittedPending = (int)(long)file.Value($"SELECT count(*) FROM writes WHERE state = {WriteState.Pending}")!;
 
     /// <summary>Shows the count to other threads. Called once the SQLite transaction is committed.</summary>
     public void PublishCount() => _pending = _uncommittedPending;
 
+    /// <summary>Whether a write with this sequence number or a lower one is still pending.</summary>
     public bool HasPendingUpTo(long write) =>
-        // The index orders the unsent writes by their numbers. The others are those of the one open upload.
+        // Two queries, so that both can use the index on (state, upload): the first finds the writes that are in no
+        // upload, and the second those of the upload that awaits its response.
         file.Value(
-            """
-            SELECT 1 FROM writes WHERE state = 0 AND upload IS NULL AND seq <= $1
-            UNION ALL SELECT 1 FROM writes WHERE state = 0 AND upload IS NOT NULL AND seq <= $1
+            $"""
+            SELECT 1 FROM writes WHERE state = {WriteState.Pending} AND upload IS NULL AND seq <= $1
+            UNION ALL SELECT 1 FROM writes WHERE state = {WriteState.Pending} AND upload IS NOT NULL AND seq <= $1
             """,
             write
         )
@@ -63,7 +76,8 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     {
         var write = (long)
             file.Value(
-                "INSERT INTO writes(id, wins, count, state, rows) VALUES ($1, $2, $3, 0, $4) RETURNING seq",
+                "INSERT INTO writes(id, wins, count, state, rows) "
+                    + $"VALUES ($1, $2, $3, {WriteState.Pending}, $4) RETURNING seq",
                 RandomNumberGenerator.GetHexString(16, lowercase: true),
                 wins,
                 changes.Count,
@@ -75,7 +89,10 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 
     /// <summary>The pending writes that are in no upload, oldest first.</summary>
     public IEnumerable<PendingWrite> Unsent() =>
-        file.Query("SELECT seq, id, wins, count, rows FROM writes WHERE state = 0 AND upload IS NULL ORDER BY seq")
+        file.Query(
+                "SELECT seq, id, wins, count, rows FROM writes "
+                    + $"WHERE state = {WriteState.Pending} AND upload IS NULL ORDER BY seq"
+            )
             .Select(static row => new PendingWrite(
                 row.GetInt64(0),
                 row.GetString(1),
@@ -86,16 +103,24 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 
     /// <summary>Marks the pending writes of an upload as applied.</summary>
     public void Confirm(long upload) =>
-        _uncommittedPending -= file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload);
+        _uncommittedPending -= file.Run(
+            $"UPDATE writes SET state = {WriteState.Applied} WHERE state = {WriteState.Pending} AND upload = $1",
+            upload
+        );
 
     /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
     public void Reject(List<(long Write, Rejection Why)> writes)
     {
         foreach (var (write, why) in writes)
         {
-            // After a restore, applied writes are rejected too.
-            _uncommittedPending -= file.Value("SELECT state FROM writes WHERE seq = $1", write) is 0L ? 1 : 0;
-            file.Run("UPDATE writes SET state = 2, upload = NULL, refusal = $2 WHERE seq = $1", write, why.ToBytes());
+            // After a restore, applied writes are rejected too, and those do not count as pending (state 0).
+            var wasPending = file.Value("SELECT state FROM writes WHERE seq = $1", write) is 0L;
+            _uncommittedPending -= wasPending ? 1 : 0;
+            file.Run(
+                $"UPDATE writes SET state = {WriteState.Rejected}, upload = NULL, refusal = $2 WHERE seq = $1",
+                write,
+                why.ToBytes()
+            );
         }
 
         edits.Drop(writes.Select(static one => one.Write));
@@ -103,7 +128,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 
     public List<(long Write, Rejection Why, List<ReplicaChange> Changes)> Rejected() =>
         [
-            .. file.Query("SELECT seq, refusal, rows FROM writes WHERE state = 2 ORDER BY seq")
+            .. file.Query($"SELECT seq, refusal, rows FROM writes WHERE state = {WriteState.Rejected} ORDER BY seq")
                 .Select(static row =>
                 {
                     using var why = RowJson.Parse((byte[])row[1]);
@@ -123,5 +148,6 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>Deletes a rejected write.</summary>
     /// <returns>The write's rows; null if it is gone already.</returns>
     public byte[]? Discard(long write) =>
-        file.Value("DELETE FROM writes WHERE seq = $1 AND state = 2 RETURNING rows", write) as byte[];
+        file.Value($"DELETE FROM writes WHERE seq = $1 AND state = {WriteState.Rejected} RETURNING rows", write)
+        as byte[];
 }

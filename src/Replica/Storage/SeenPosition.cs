@@ -1,19 +1,23 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
-/// The session token of the newest response that the device has received. Every request sends it, so that a cluster
-/// which has lost anything that the device knows rejects the request. It is stored in the SQLite table <c>seen</c>.
+/// The session token of the newest response that the device has received, stored in the SQLite table <c>seen</c>. Every
+/// request sends it, so that a cluster which has lost a revision that the device knows rejects the request.
 /// </summary>
-/// <remarks>Only <see cref="TokenIn"/> may be called without the store's lock.</remarks>
+/// <remarks>
+/// A token is valid only in one history of the cluster, and a restore starts a new history. The parameter
+/// <c>history</c> identifies one by the first token that the device received in it. Only <see cref="TokenIn"/> may be
+/// called without the store's lock.
+/// </remarks>
 internal sealed class SeenPosition(SqliteFile file)
 {
     private volatile Seen? _newest;
     private Seen? _saved;
 
-    /// <summary>The token to send. The token that names the history serves until a response has come.</summary>
+    /// <summary>The token to send: the newest one of this history, or else its first.</summary>
     public string TokenIn(string history) => _newest is { } seen && seen.History == history ? seen.Token : history;
 
-    /// <summary>Notes a response's token. <see cref="Save"/> stores it with what the response brought.</summary>
+    /// <summary>Remembers a response's token, unless a newer one is known. This writes nothing yet.</summary>
     public void Observe(string history, string token, long revision)
     {
         if (_newest is not { } seen || seen.History != history || revision > seen.Revision)
@@ -24,6 +28,10 @@ internal sealed class SeenPosition(SqliteFile file)
 
     public void Forget() => _newest = null;
 
+    /// <summary>
+    /// Stores the token if it has changed. Each write transaction calls this, so the token is committed together with
+    /// the data of its response.
+    /// </summary>
     public void Save()
     {
         if (_newest == _saved)
@@ -39,7 +47,7 @@ internal sealed class SeenPosition(SqliteFile file)
         }
     }
 
-    /// <summary>Reads the stored token. One that was noted since stays, for the next transaction to store.</summary>
+    /// <summary>Reads the stored token. A token in memory is kept, for the next transaction to store.</summary>
     public void Load()
     {
         _saved = file.Query("SELECT history, token, revision FROM seen")

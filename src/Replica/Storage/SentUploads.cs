@@ -6,13 +6,14 @@ namespace RaftCluster.Replica.Storage;
 internal readonly record struct LastUpload(long Number, string? Hash);
 
 /// <summary>
-/// Packs pending writes into numbered uploads. It remembers acknowledged uploads for seven days, to find out which
-/// writes a restored cluster has lost.
+/// Packs the device's pending writes into numbered uploads. It remembers acknowledged uploads for seven days, to find
+/// out which writes a restored cluster has lost. A device id is "out of step" if the cluster's last upload of that id
+/// is not the one that this file expects.
 /// </summary>
 /// <remarks>
-/// In the table <c>writes</c>, <c>state</c> is 0 for pending, 1 for applied and 2 for rejected, and <c>upload</c> is
-/// the <c>seq</c> of the write's upload, or NULL until it is packed. In <c>uploads</c>, <c>answered</c> is the time of
-/// the response in seconds since 1970, or NULL for the one upload that is still open.
+/// In the SQLite table <c>writes</c>, <c>upload</c> is the <c>seq</c> of the write's upload, or NULL until it is
+/// packed. In <c>uploads</c>, <c>answered</c> is the time of the response in seconds since 1970, or NULL for the one
+/// upload that is still open.
 /// <para>
 /// The uploader takes an upload with <see cref="Next"/>, sends it, and records how it ended. For example, uploads 1 to
 /// 7 were acknowledged, and the cluster is restored to a backup that has up to 5. <see cref="Reconcile"/> then rejects
@@ -36,7 +37,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// </summary>
     public void RecordCancelled(OpenUpload upload, DateTimeOffset now)
     {
-        file.Run("UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1", upload.Seq);
+        file.Run($"UPDATE writes SET upload = NULL WHERE state = {WriteState.Pending} AND upload = $1", upload.Seq);
         file.Run(
             "UPDATE uploads SET answered = $2, body = NULL, hash = $3 WHERE seq = $1",
             upload.Seq,
@@ -66,8 +67,9 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         device.RecordAcknowledged(upload.Number);
 
         file.Run(
-            """
-            DELETE FROM writes WHERE state = 1 AND upload IN (SELECT seq FROM uploads WHERE answered < $1);
+            $"""
+            DELETE FROM writes WHERE state = {WriteState.Applied}
+                AND upload IN (SELECT seq FROM uploads WHERE answered < $1);
             DELETE FROM uploads WHERE answered < $1
             """,
             (now - _retention).ToUnixTimeSeconds()
@@ -81,7 +83,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     {
         var writes = WritesOf(upload);
         file.Run(
-            "UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1; DELETE FROM uploads WHERE seq = $1",
+            $"UPDATE writes SET upload = NULL WHERE state = {WriteState.Pending} AND upload = $1; "
+                + "DELETE FROM uploads WHERE seq = $1",
             upload.Seq
         );
         if (writes is [var only])
@@ -100,7 +103,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public void Abandon(bool mayBeApplied)
     {
         RejectOutOfStep(
-            file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)),
+            file.Query($"SELECT seq FROM writes WHERE state = {WriteState.Pending}")
+                .Select(static row => row.GetInt64(0)),
             mayBeApplied
         );
         file.Run("DELETE FROM uploads WHERE answered IS NULL");
@@ -111,7 +115,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// After a restore, compares the retained uploads with what the cluster still has, and rejects the writes that it
     /// lacks. If the current device id is out of step, the device gets a new one.
     /// </summary>
-    /// <param name="lastUploads">The last upload that this history has of each device id.</param>
+    /// <param name="lastUploads">The last upload that the restored cluster has of each device id.</param>
     /// <param name="now">The time.</param>
     public void Reconcile(Dictionary<string, LastUpload> lastUploads, DateTimeOffset now)
     {
@@ -142,7 +146,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
         const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
         var lostWrites = file.Query(
-                $"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})",
+                $"SELECT seq FROM writes WHERE state = {WriteState.Applied} AND upload IN (SELECT seq {Lost})",
                 id,
                 lastConfirmed
             )
@@ -171,8 +175,9 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
     private OpenUpload? FindOpen() =>
         file.Query(
-                """
-                SELECT seq, device, number, (SELECT count(*) FROM writes WHERE state = 0 AND upload = u.seq), body
+                $"""
+                SELECT seq, device, number,
+                    (SELECT count(*) FROM writes WHERE state = {WriteState.Pending} AND upload = u.seq), body
                 FROM uploads u WHERE answered IS NULL
                 """
             )
@@ -228,7 +233,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
                 body
             )!;
         file.Run(
-            "UPDATE writes SET upload = $1 WHERE state = 0 AND upload IS NULL AND seq <= $2",
+            $"UPDATE writes SET upload = $1 WHERE state = {WriteState.Pending} AND upload IS NULL AND seq <= $2",
             upload,
             writes[^1].Seq
         );
@@ -237,7 +242,10 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
     private List<(long Seq, string Id)> WritesOf(OpenUpload upload) =>
         [
-            .. file.Query("SELECT seq, id FROM writes WHERE state = 0 AND upload = $1 ORDER BY seq", upload.Seq)
+            .. file.Query(
+                    $"SELECT seq, id FROM writes WHERE state = {WriteState.Pending} AND upload = $1 ORDER BY seq",
+                    upload.Seq
+                )
                 .Select(static row => (row.GetInt64(0), row.GetString(1))),
         ];
 

@@ -8,11 +8,15 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// The requests that a device sends to the cluster. <c>history</c> is a session token that identifies the cluster's
-/// history, and is null until the device has one. Requests send the newest token of that history, which a cluster
-/// rejects if it was restored, or has lost that revision. The client tries other nodes within its timeout, which does
-/// not interrupt a transfer that is making progress.
+/// The requests that a device sends to the cluster, to download rows and to upload its own writes. The client tries
+/// other nodes within its timeout, which does not interrupt a transfer that is making progress.
 /// </summary>
+/// <remarks>
+/// Revisions are valid only within one history of the cluster, and a restore starts a new history. The parameter
+/// <c>history</c> is the first session token that the device received in the one it follows; null before that. Each
+/// request sends the newest token of that history. A cluster that was restored, or has lost that token's revision,
+/// rejects the request, and so the device learns of it.
+/// </remarks>
 internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
 {
     /// <summary>Whether a node rejected a request because it has another history.</summary>
@@ -224,14 +228,16 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
             return await client.SendForReplicaAsync(call, cancellation);
         }
 
-        // A long poll may be retried after a rollback. With the token of its first attempt it could pass, and its
-        // response could then replace the lost token of an upload.
+        // Each attempt takes the newest token. Suppose an upload is acknowledged during a long poll, and the cluster is
+        // then rolled back. A retry of the poll with its older token would be accepted. Its response could then replace
+        // the upload's token, and the device would never notice that the upload is lost.
         call = call with
         {
             NewestSession = () => store.Seen.TokenIn(history),
         };
         var response = await client.SendForReplicaAsync(call, cancellation);
-        // A linked site serves some reads with this token. Its own would hide that the cursors are another site's.
+        // A site that is linked to the device's site may accept the token too, and respond with a token of its own. Do
+        // not keep that one: later requests would pass there, although the device's revisions are not that site's.
         if (
             response.Headers is { Session: { } token, Revision: { } revision }
             && !SessionTracker.AreOfTwoSites(token, store.Seen.TokenIn(history))

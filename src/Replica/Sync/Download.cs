@@ -5,8 +5,9 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// Keeps one scope's rows up to date: by a full listing at first, and then by the change feed. Revisions are valid only
-/// within one history, which a restore of the cluster replaces; the scope is then listed again.
+/// Keeps the device's copy of one scope (a table and a key prefix) up to date: by a full listing at first, and then by
+/// the change feed. Revisions are valid only within one history, which a restore of the cluster replaces; the scope is
+/// then listed again.
 /// </summary>
 /// <remarks>
 /// A <c>history</c> is a token that names the cluster's history. A cluster with another one rejects each request. A
@@ -30,7 +31,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// <summary>The listing that a failure has interrupted; null for none.</summary>
     private Listing? _listing;
 
-    // The store's count at the last catch-up. After a rollback, the same token may name the history again.
+    // store.HistoriesLeft at the last catch-up. Comparing tokens is not enough to detect that the history was left,
+    // because after a rollback the new one may have the same token.
     private int _historiesLeft;
 
     // Whether the device's file was checked for a listing that an earlier run of the app left unfinished.

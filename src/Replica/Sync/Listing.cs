@@ -4,14 +4,17 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// Downloads a scope's rows at one revision, and stages them until all have arrived. After a failure it resumes after
-/// the last received page, with smaller pages. A full listing also survives a restart of the process.
+/// Downloads all rows of a scope (a table and a key prefix) to the device, as they were at one revision. It stages them
+/// in a side table, so the app sees the old rows until all are replaced at once. After a failure it resumes after the
+/// last received page, with smaller pages.
 /// </summary>
 /// <remarks>
-/// A full listing fetches every row. If the device has the rows already, it lists only keys and revisions first, and
-/// then fetches the ranges in which rows differ. The list of ranges then starts with one for all keys, and each page
-/// of keys appends ranges of changed rows. If only c, d and x differ, and many keys lie between d and x, those are the
-/// ranges c to d, and x. Staged rows wait in a side table, so the app sees the old rows until all are replaced at once.
+/// A full listing fetches every row, and also survives a restart of the process. If the device has the rows already, a
+/// cheaper way has two steps:
+/// <list type="number">
+/// <item>List only keys and revisions, and queue the ranges of keys whose revisions differ from the device's.</item>
+/// <item>Fetch those ranges. If c, d and x differ, and many keys lie between d and x, they are c to d, and x.</item>
+/// </list>
 /// </remarks>
 /// <param name="store">The device's store.</param>
 /// <param name="cluster">The client for the cluster.</param>

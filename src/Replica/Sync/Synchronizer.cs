@@ -5,7 +5,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>Runs the uploads and each scope's download independently, so that none blocks another.</summary>
+/// <summary>
+/// Syncs a device with the cluster. It uploads the device's writes, and downloads each scope (a table and a key
+/// prefix). All of these run independently, so that none blocks another.
+/// </summary>
 /// <remarks>
 /// With automatic sync, one loop uploads the device's writes whenever it is woken, and one loop for each scope catches
 /// up and then follows the changes. <see cref="SyncAsync"/> runs the same steps once, for an app that waits for them.
@@ -128,7 +131,7 @@ internal sealed class Synchronizer : IAsyncDisposable
             cancellation
         );
 
-        // The download may have found a new history, against which the uploader must check its uploads.
+        // The download may have found that the cluster was restored. The uploader must then check what was lost.
         WakeUploads();
     }
 
