@@ -47,7 +47,8 @@ internal sealed record Failure(
                 fenced.Message,
                 "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."
             ),
-            // With a problem, a node has responded but could not serve the request. Without one, none was reached.
+            // Problem is a node's error response. If it is set, a node has responded but could not serve the request.
+            // Otherwise no node was reached.
             ClusterUnavailableException { Problem: { } problem } unavailable => new(
                 ExitCodes.Unavailable,
                 unavailable.Code ?? "unavailable",
@@ -116,7 +117,9 @@ internal sealed record Failure(
             _ => null,
         };
 
-    /// <summary>The advice must not be <c>cert rotate</c>, which can't reach the nodes then.</summary>
+    /// <summary>
+    /// The advice for an expired CA. It does not suggest <c>cert rotate</c>, which can't reach the nodes then.
+    /// </summary>
     internal static string ExpiredAuthorityHint =>
         "The nodes need a new CA and new certificates: see 'After the CA has expired' in docs/operate/security.md.";
 

@@ -17,6 +17,7 @@ internal static class Raftctl
             ["version"] => ["--version"],
             _ => args,
         };
+        // A shell's tab completion calls raftctl with the directive [suggest].
         var completes = args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal);
         var parsed = Root(terminal, completes).Parse(args, Grammar);
         // 'lock list' parses as acquiring a lock named "list". With no command to run, it means 'lock status'.

@@ -3,7 +3,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Gives a command's client the session token of a file, and stores its new one at the end.</summary>
+/// <summary>
+/// Implements <c>--session-file</c>, which lets a command see what earlier commands have written and read. It gives the
+/// client the file's session token before the command runs, and stores the newest token when it is disposed.
+/// </summary>
 internal sealed class SessionFile : IDisposable
 {
     private const int MinTokenLength = 36;
@@ -21,6 +24,8 @@ internal sealed class SessionFile : IDisposable
         // A path that can't be written must fail before the command does anything.
         File.AppendAllText(path, "");
         var text = TextFile.Read(path).Trim();
+        // Don't overwrite a file that was named by mistake. A token is Base64url, and its first byte, the format, makes
+        // it start with 'A'.
         var isToken =
             text.Length >= MinTokenLength
             && text[0] == 'A'

@@ -64,8 +64,9 @@ internal sealed class Terminal
     /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
     {
-        // For text, a full disk is an error, but a reader that has gone is not (Told). Bytes are useless unless they
-        // are complete, so for them both are errors (Fatal). A failure of standard error can't be reported (Ignored).
+        // Told: a full disk is an error, but a closed pipe is only recorded, so that a listing can stop early. Fatal:
+        // both are errors, because a value's bytes are useless unless they are complete. Ignored: a failure of standard
+        // error can't be reported.
         var output = StandardOutput.Open(Descriptors.Output, OutputLossPolicy.Told);
         // A descriptor that was not inherited was closed at startup. Its number now belongs to a file of the runtime,
         // so it must not be used.

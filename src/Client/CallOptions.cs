@@ -48,8 +48,8 @@ public sealed record ReadOptions
     public bool NoFallback { get; init; }
 
     /// <summary>
-    /// Is called for each response that covers less than the requested level, with <c>some-replicas</c> or
-    /// <c>this-site</c>.
+    /// Is called for each response that reflects less than the requested consistency. Its argument says what the
+    /// response does reflect: <c>some-replicas</c> or <c>this-site</c>.
     /// </summary>
     public Action<string>? OnPartial { get; init; }
 

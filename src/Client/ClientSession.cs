@@ -1,9 +1,9 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The session of one user, for a program that serves many with one client. Pass it in <see cref="ReadOptions"/> and
-/// <see cref="WriteOptions"/>, to the client of any linked site. Those calls then see all that the session has written
-/// and read. It is thread-safe.
+/// The session of one user, for a program that serves many users with one client. A session is a token that records
+/// what the user has written and read. Pass the session in <see cref="ReadOptions"/> and <see cref="WriteOptions"/>, to
+/// the client of any linked site, and those calls see at least that much. It is thread-safe.
 /// </summary>
 /// <remarks>If a cluster rejects the token, as after a restore, the call starts a new session.</remarks>
 public sealed class ClientSession
@@ -12,7 +12,8 @@ public sealed class ClientSession
 
     /// <summary>Starts or continues a session.</summary>
     /// <param name="token">
-    /// An earlier <see cref="Token"/>, as from a cookie. Null, or a text that can be no token, starts a new session.
+    /// An earlier <see cref="Token"/>, as from a cookie. Null, or a text that does not look like a token, starts a new
+    /// session.
     /// </param>
     public ClientSession(string? token = null)
     {

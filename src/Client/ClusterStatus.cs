@@ -6,7 +6,10 @@ public sealed record ClusterStatus
     /// <summary>The cluster's id.</summary>
     public string? Id { get; init; }
 
-    /// <summary>The history's epoch: a restored backup starts a new one. Null when the node did not say.</summary>
+    /// <summary>
+    /// The cluster's epoch, which changes when the cluster is restored from a backup. Null if the node did not report
+    /// it.
+    /// </summary>
     public System.Text.Json.JsonElement? Epoch { get; init; }
 
     /// <summary>The node whose view this is.</summary>

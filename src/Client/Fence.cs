@@ -12,8 +12,9 @@ namespace RaftCluster.Client;
 public readonly record struct Fence(string Lock, long Number)
 {
     /// <summary>
-    /// The client that was granted it, and the session token of the grant; null for one that was parsed. That client
-    /// sends the token with each fenced write, because a restored cluster reuses fence numbers and must reject it.
+    /// The client that acquired the lock, and the session token of the grant; null for a fence that was parsed from
+    /// text. That client sends the token with each fenced write. A cluster that was restored from a backup reuses fence
+    /// numbers, but rejects the old token, so an old fence can't pass for a new one.
     /// </summary>
     internal (SessionTracker Client, string? Session)? Grant { get; init; }
 

@@ -51,8 +51,8 @@ public readonly record struct Idempotency
     }
 
     /// <summary>
-    /// Like <see cref="Key"/>, for a key that no earlier call has used. A change to a sum in a table without a leader
-    /// accepts only such a key.
+    /// Like <see cref="Key"/>, with the promise that no earlier call has used the key. A table without a leader does
+    /// not store keys, and so can't recognize a repeated call. It therefore adds to a sum only under a new key.
     /// </summary>
     /// <inheritdoc cref="Key"/>
     public static Idempotency NewKey(string key) => Key(key) with { IsNew = true };

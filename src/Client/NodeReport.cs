@@ -51,7 +51,9 @@ public sealed record NodeReport
     /// <summary>The time of the last write that it has applied; null for none.</summary>
     public DateTimeOffset? LastWriteAt { get; init; }
 
-    /// <summary>When a client last showed it a revision that the cluster has lost; null if none has.</summary>
+    /// <summary>
+    /// When a client last presented a revision that the cluster has lost, as after a rollback; null if none has.
+    /// </summary>
     public DateTimeOffset? LostPositionAt { get; init; }
 
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>

@@ -52,7 +52,10 @@ public sealed record Problem
     /// <summary>The header, parameter or part of the body that is wrong; null when none is named.</summary>
     public string? Field { get; init; }
 
-    /// <summary>With <c>out-of-step</c>: the number of the device's last upload that the cluster has.</summary>
+    /// <summary>
+    /// With <c>out-of-step</c>, which rejects a device's upload that is out of sequence: the number of the device's
+    /// last upload that the cluster has.
+    /// </summary>
     public long? Number { get; init; }
 
     /// <summary>With <c>out-of-step</c>: the hash of that upload; null if there is none.</summary>

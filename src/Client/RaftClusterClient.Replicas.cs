@@ -6,7 +6,7 @@ public partial class RaftClusterClient
     /// <summary>The devices that have uploaded writes.</summary>
     public DeviceCatalog Devices => new(_dispatcher, _requests);
 
-    /// <summary>Sends a call, and again at other nodes, as all calls of this client are sent.</summary>
+    /// <summary>Sends a call for a device's replica, with the same retries and failover as any other call.</summary>
     internal Task<Attempt.Responded> SendForReplicaAsync(Call call, CancellationToken cancellation) =>
         _dispatcher.SendAsync(call, cancellation);
 }

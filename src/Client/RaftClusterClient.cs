@@ -84,11 +84,14 @@ public partial class RaftClusterClient : IDisposable
     }
 
     /// <summary>
-    /// The newest session token. Pass it to another client, and that client's reads with
-    /// <see cref="Consistency.Session"/> see everything this one has seen. At a linked site its other reads and its
-    /// writes of shared tables wait for that too, except for local reads. After a restore the client starts a new
-    /// session automatically, but a token that was set here is rejected until a write succeeds or null is set. A
-    /// program that serves many users gives each a <see cref="ClientSession"/> instead.
+    /// The newest session token, which records what this client has written and read. Pass it to another client, and
+    /// that client's reads with <see cref="Consistency.Session"/> see at least as much. If that client is at a linked
+    /// site, its writes of shared tables and its other reads of them wait for that too, except for local reads.
+    /// <para>
+    /// A restored cluster rejects older tokens. The client then starts a new session automatically, but a token that
+    /// was set here is rejected until a write succeeds or null is set. A program that serves many users gives each a
+    /// <see cref="ClientSession"/> instead.
+    /// </para>
     /// </summary>
     public virtual string? SessionToken
     {

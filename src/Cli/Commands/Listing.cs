@@ -36,7 +36,7 @@ internal static class Listing
     /// <param name="query">The rows to list.</param>
     /// <param name="list">Lists them.</param>
     /// <param name="asJson">Whether their values are JSON, as a table's are, and not bytes.</param>
-    /// <param name="hasColumns">Finds out whether their table has columns; null if it has none.</param>
+    /// <param name="hasColumns">Finds out whether their table has columns; null if it certainly has none.</param>
     internal static Task<int> ShowAsync(
         CommandContext context,
         RangeQuery query,
@@ -115,6 +115,10 @@ internal static class Listing
         return ExitCodes.Ok;
     }
 
+    /// <summary>
+    /// Draws the rows for a terminal. A table with columns gets a cell for each column, as far as they fit. Any other
+    /// row gets its revision, its version and a preview of its value.
+    /// </summary>
     private static async Task<int> TableAsync(
         CommandContext context,
         RangeQuery query,
@@ -123,7 +127,7 @@ internal static class Listing
         Func<Task<bool>>? hasColumns
     )
     {
-        var splits = !query.KeysOnly && hasColumns is not null && await hasColumns();
+        var showsColumns = !query.KeysOnly && hasColumns is not null && await hasColumns();
         // One row more than shown tells whether there are more. Only a preview of each value is kept, to save memory.
         var rows = await list(query with { Limit = query.Limit ?? Screenful + 1 })
             .Select(row => (Row: row with { Value = default }, Cells: CellsOf(row)))
@@ -136,7 +140,7 @@ internal static class Listing
         [
             ("key", at => RowText.Shortened(RowText.Escaped(rows[at].Row.Key), MaxKeyLength)),
         ];
-        if (!splits)
+        if (!showsColumns)
         {
             columns.Add((">revision", at => Numbers.Format(rows[at].Row.Revision)));
             columns.Add((">version", at => Numbers.Format(rows[at].Row.Version)));
@@ -156,7 +160,7 @@ internal static class Listing
         string[] headings = [.. columns.Select(static column => column.Heading)];
         var lines = rows.Select((_, at) => columns.Select(column => column.Cell(at)).ToArray()).ToList();
         var width = context.Terminal.Canvas.Profile.Width;
-        var shown = splits ? ColumnCells.CountFitting(headings, lines, width) : headings.Length;
+        var shown = showsColumns ? ColumnCells.CountFitting(headings, lines, width) : headings.Length;
         var table = new ListOutput(context, "rows", headings[..shown]);
         lines.ForEach(cells => table.Add(cells[..shown]));
         table.End();
@@ -176,7 +180,7 @@ internal static class Listing
         return ExitCodes.Ok;
 
         OrderedDictionary<string, (string Text, bool IsNumber)> CellsOf(Row row) =>
-            splits ? ColumnCells.Of(row, MaxPreviewLength)
+            showsColumns ? ColumnCells.Of(row, MaxPreviewLength)
             : query.KeysOnly ? []
             : new() { ["value"] = (RowText.Preview(row.Value, MaxPreviewLength, asJson), false) };
     }

@@ -149,7 +149,7 @@ internal static class MemberCommand
         };
         command.Validators.Add(result =>
         {
-            // The priority and the placement are stored apart, so one request can't change both.
+            // The cluster stores a member's priority apart from its zone and weight, so one request can't change both.
             var setsPlacement = result.GetResult(zone) is not null || result.GetResult(weight) is not null;
             if (setsPlacement == (result.GetResult(priority) is not null))
             {

@@ -97,7 +97,9 @@ public sealed class IssuerCatalog
             ?? throw Requests.Malformed("a list of issuers");
     }
 
-    /// <summary>Fetches an issuer's keys now, so that a key which its provider has removed opens nothing.</summary>
+    /// <summary>
+    /// Fetches an issuer's keys now, so that JWTs signed with a key that the provider has removed are rejected.
+    /// </summary>
     /// <param name="name">Its name.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The issuer; null if there is none of that name.</returns>

@@ -74,7 +74,8 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
 
         var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();
 
-        // A certificate often ends with its CA, and then renewing it alone does not help.
+        // A certificate often expires together with its CA. Name the CA then, because renewing the certificate alone
+        // would not help. Index 0 is the server's certificate, and the CAs follow.
         var expired = certificates.FindLastIndex(each => each.NotAfter < DateTime.Now);
         return expired < 0
             ? $"is not valid before {certificates.Max(each => each.NotBefore).ToUniversalTime():u}"

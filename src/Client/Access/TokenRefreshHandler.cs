@@ -4,8 +4,9 @@ using RaftCluster.Shared;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Adds the current token to every request. If a node rejects it, the token may just have been rotated, so the handler
-/// fetches it again and resends the request once if it has changed.
+/// Adds the current access token to every request. If a node responds with 401, the token may just have been rotated,
+/// so the handler fetches it again and resends the request once if it has changed. With
+/// <see cref="RaftClusterOptions.RenewToken"/> it does the same after 403, because a newer JWT may have more rights.
 /// </summary>
 internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource tokens) : DelegatingHandler(inner)
 {

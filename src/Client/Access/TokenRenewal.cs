@@ -68,14 +68,20 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
         }
     }
 
-    /// <summary>Asks the callback for a newer token after a missing right, such as that of a new group.</summary>
+    /// <summary>
+    /// Asks the callback for a newer token after a node has responded with 403. The user may have gained the missing
+    /// right since the token was issued, as by joining a group.
+    /// </summary>
     internal async ValueTask<string?> GetNewerAsync(CancellationToken cancellation)
     {
         _ = await JoinOrStart(rejected: null, time.GetUtcNow()).Failure.Task.WaitAsync(cancellation);
         return _cached?.Token;
     }
 
-    /// <summary>Drops the token, and the result of a renewal in progress, which may be the earlier user's.</summary>
+    /// <summary>
+    /// Drops the token when the user signs out. The result of a renewal in progress is dropped too, because it may be
+    /// that user's token.
+    /// </summary>
     internal void Forget()
     {
         lock (_gate)
@@ -97,8 +103,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     }
 
     /// <summary>
-    /// A JWT's lifetime, and what is left of it, because the callback may have had it in a cache. If the local clock is
-    /// outside of the lifetime, it is taken to be wrong. Any other token is used until a node rejects it.
+    /// Returns a JWT's whole lifetime, and what is left of it, which is less if the callback had it in a cache. If the
+    /// local time lies outside the lifetime, the clock is assumed to be wrong, and the whole lifetime is left. A token
+    /// that is no JWT is used until a node rejects it.
     /// </summary>
     private static (TimeSpan Whole, TimeSpan Left) LifetimeOf(string token, DateTimeOffset now)
     {
@@ -171,7 +178,8 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
             var (whole, left) = LifetimeOf(token, renewal.StartedAt);
             lock (_gate)
             {
-                // The same token keeps its times, or each renewal could extend its lifetime.
+                // Ignore the result if Forget was called meanwhile. If the callback has returned the cached token
+                // again, keep its times, or each renewal could extend its lifetime.
                 if (ReferenceEquals(_last, renewal) && token != _cached?.Token)
                 {
                     var expiresAt = renewal.StartedAt + left;

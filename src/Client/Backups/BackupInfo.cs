@@ -27,7 +27,7 @@ public sealed record BackupInfo
     /// <summary>The cluster's id.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The history's epoch.</summary>
+    /// <summary>The cluster's epoch, which changes when the cluster is restored from a backup.</summary>
     public required int Epoch { get; init; }
 
     /// <summary>The node that made it.</summary>

@@ -77,7 +77,10 @@ internal sealed record ResponseHeaders(
     /// <summary>The rows that the node read for a list.</summary>
     internal long? Scanned { get; init; }
 
-    /// <summary>What the response covers, if that is less than the requested level.</summary>
+    /// <summary>
+    /// The header <c>Raft-Covers</c>: <c>some-replicas</c> or <c>this-site</c> if the response reflects less than the
+    /// requested consistency; otherwise null.
+    /// </summary>
     internal string? Covers { get; init; }
 
     /// <summary>Which node responded, and how current its data was.</summary>

@@ -16,8 +16,9 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
     private const int ExpectContinueThreshold = 256 * 1024;
 
     /// <summary>
-    /// A body gets the time to be replicated at this rate. Its retry would be replicated again behind it, so on a slow
-    /// link between the nodes an early one would delay all writers, and time out too.
+    /// A node gets one more second to wait for a commit for each this many bytes of the body. On a slow link between
+    /// the nodes, an early retry would be replicated behind the first attempt. It would delay all writers, and time out
+    /// too.
     /// </summary>
     private const int ReplicatedBytesPerSecond = 32 * 1024;
 
@@ -90,8 +91,9 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
     }
 
     /// <summary>
-    /// Whether it is a read that should get a prompt response from the only endpoint. That may be a load balancer,
-    /// where probes can't find the silent node. A blocking call has no second thread for a copy.
+    /// Whether to send further copies of this read if its response is late (<see cref="HedgedRead"/>). That is for a
+    /// read that should get a prompt response, if there is only one endpoint. The endpoint may be a load balancer,
+    /// behind which probes can't find a silent node. A blocking call has no second thread for a copy.
     /// </summary>
     private bool IsHedged(Call call, Uri endpoint, AttemptLimits limits) =>
         call is { Kind: CallKind.Read, SendsWaitHeader: true, TargetWithin: null }

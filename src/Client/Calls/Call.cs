@@ -24,19 +24,31 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>The session token to send as <c>Raft-Session</c>; null for none.</summary>
     internal string? Session { get; init; }
 
-    /// <summary>Gives each attempt the token that is the newest then, in place of <see cref="Session"/>.</summary>
+    /// <summary>
+    /// Returns the session token for each attempt, in place of <see cref="Session"/>, so that a retry sends the newest
+    /// one. Null uses <see cref="Session"/>.
+    /// </summary>
     internal Func<string>? NewestSession { get; init; }
 
-    /// <summary>Whether <see cref="Session"/> is the client's own session, which is reset after a restore.</summary>
+    /// <summary>
+    /// Whether <see cref="Session"/> is the client's own token. If a restored cluster rejects it, the call adopts that
+    /// cluster's token and is retried once.
+    /// </summary>
     internal bool FollowsSession { get; init; }
 
-    /// <summary>Whether the call gives up <see cref="Session"/> if a node rejects it, and goes on without.</summary>
+    /// <summary>Whether the call is retried once with a new session if a node rejects <see cref="Session"/>.</summary>
     internal bool MayDropSession { get; init; }
 
-    /// <summary>Takes the response's token; null for the client's own session.</summary>
+    /// <summary>
+    /// The tracker of the call's <see cref="ClientSession"/>, which gets the response's token; null for the client's
+    /// own session.
+    /// </summary>
     internal SessionTracker? Tracker { get; init; }
 
-    /// <summary>Whether <see cref="Session"/> comes from a fence, which a restore invalidates.</summary>
+    /// <summary>
+    /// Whether <see cref="Session"/> is the token with which the write's lock was granted. If a restored cluster
+    /// rejects it, the call fails as if the fence were stale.
+    /// </summary>
     internal bool IsFenced { get; init; }
 
     /// <summary>Whether sending the call to the leader saves a hop.</summary>
@@ -48,7 +60,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// </summary>
     internal bool AdvancesSession { get; init; }
 
-    /// <summary>Gets the <c>Raft-Covers</c> of a result.</summary>
+    /// <summary>
+    /// Is called with the header <c>Raft-Covers</c> if a result reflects less than the requested consistency.
+    /// </summary>
     internal Action<string>? OnPartial { get; init; }
 
     /// <summary>The time limit of the call with all its retries; null for the client's default.</summary>

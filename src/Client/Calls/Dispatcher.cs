@@ -89,7 +89,8 @@ internal sealed class Dispatcher(
         var failures = new Failures { MayBeScanning = call.MayScan };
         var pauses = 0;
 
-        // Only some writes can be items of a batch, and a call that blocks its thread is always sent on its own.
+        // Only some writes can be items of a batch. A call with a ClientSession, or one that blocks its thread, is
+        // always sent on its own.
         var isUnbatched = call.BatchItem is null || call.Tracker is not null || BlockingCalls.IsEnabled;
         // A transfer that makes progress may continue past the default timeout, but normally not past an explicit one.
         var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
@@ -128,7 +129,8 @@ internal sealed class Dispatcher(
                 ?? (isUnbatched ? await _sender.SendAsync(call, endpoint, limits, cancellation) : MustStayBatched());
 
             trace.Attempted(endpoint, attempt);
-            // 2. If the cluster was restored and has rejected the session token, retry once with its new token.
+            // 2. A restored cluster rejects older session tokens. Retry once, with the token that it offers or with
+            // none.
             if (call.FollowsSession && TryResetSession(call.Session, attempt))
             {
                 call = call with { Session = session.Token, FollowsSession = false };
@@ -137,8 +139,8 @@ internal sealed class Dispatcher(
 
             if (call.MayDropSession && attempt is Attempt.Responded reply && SessionTracker.IsRejected(reply.Problem))
             {
-                var rest = (call.Tracker ?? session).Restart(call.Session, reply.Headers.Session);
-                call = call with { Session = rest, MayDropSession = false };
+                var restarted = (call.Tracker ?? session).Restart(call.Session, reply.Headers.Session);
+                call = call with { Session = restarted, MayDropSession = false };
                 continue;
             }
 
@@ -375,14 +377,14 @@ internal sealed class Dispatcher(
     {
         if (attempt is Attempt.Responded response)
         {
-            // An error may repeat another site's token, beside a revision of its own site.
-            var isRepeated = response.Problem is { Code: not "absent" } && response.Headers.Session == call.Session;
+            // An error response may only echo the token that was sent. That token may be another site's, while the
+            // response's revision is this site's, so the two must not be stored together.
+            var isEchoed = response.Problem is { Code: not "absent" } && response.Headers.Session == call.Session;
             var isResult = (int)response.Status < 400 || response.Problem?.Code is "absent";
             (call.Tracker ?? session).Observe(
-                isRepeated ? null : response.Headers.Session,
+                isEchoed ? null : response.Headers.Session,
                 response.Headers.Revision,
-                call.AdvancesSession && isResult,
-                SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
+                advances: call.AdvancesSession && isResult, rejects: SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
             _selector.LearnLeader(
@@ -404,7 +406,8 @@ internal sealed class Dispatcher(
             problem = problem with { Outcome = Outcome.NotApplied };
         }
 
-        // A fence's session token is rejected only by another history, where the lock is not held. Report that.
+        // The write carried the session token of its lock's grant. Only a restored cluster rejects that token, and
+        // there the lock is no longer held. So report a stale fence, and not a bad token.
         if (call.IsFenced && SessionTracker.IsRejected(problem))
         {
             problem = problem with

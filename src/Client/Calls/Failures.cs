@@ -8,7 +8,9 @@ internal sealed class Failures
     private readonly Dictionary<Uri, Attempt> _last = [];
     private Uri? _lastEndpoint;
 
-    /// <summary>Whether the request itself may explain a timeout.</summary>
+    /// <summary>
+    /// Whether the call is a filtered listing, which may time out at a healthy node because it scans many rows.
+    /// </summary>
     internal bool MayBeScanning { get; init; }
 
     /// <summary>Whether any attempt may have applied the write.</summary>

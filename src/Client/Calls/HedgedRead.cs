@@ -1,12 +1,13 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Sends a read again while no response has begun, and takes the first response. A load balancer passes each copy to
-/// another node, so a silent one costs little. The earlier copies stay open, because the read may only be slow.
+/// Sends further copies of a read while no response has begun, and takes the first response. It is used if the only
+/// endpoint may be a load balancer. That passes each copy to another node, so a node that has stopped responding delays
+/// the read only briefly. The earlier copies stay open, because the read may only be slow.
 /// </summary>
 internal static class HedgedRead
 {
-    /// <summary>A cluster of five nodes works with two silent ones.</summary>
+    /// <summary>Three copies reach a healthy node even if two nodes of five do not respond.</summary>
     private const int MaxCopies = 3;
 
     /// <summary>Returns the first response, or throws the first failure.</summary>

@@ -16,7 +16,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         DangerousDisablePathAndQueryCanonicalization = true,
     };
 
-    private static readonly string[] _ofTables = ["/v1/tables/", "/v1/txn", "/v1/conflicts"];
+    private static readonly string[] _tablePaths = ["/v1/tables/", "/v1/txn", "/v1/conflicts"];
 
     internal TimeSpan Timeout => Timeouts.Of(options.Patience);
 
@@ -33,9 +33,9 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         // the read quorum of a table without a leader.
         var isNodeDefault = read.Consistency is null && consistency is Consistency.Linearizable;
         var isSessionRead = consistency is Consistency.Session;
+        // A session read always sends its token. Another read sends one only to wait for changes from other sites.
         var waitsForSites = consistency is not Consistency.Local && read.Revision is null;
-        var token = isSessionRead
-            ? (read.Session?.Tracker ?? session).Token
+        var token = isSessionRead ? (read.Session?.Tracker ?? session).Token
             : (waitsForSites ? TokenOfOtherSites(read.Session, target) : null);
         return new Call(HttpMethod.Get, target)
         {
@@ -52,7 +52,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             FollowsSession = isSessionRead && read.Session is null,
             MayDropSession = token is not null && (!isSessionRead || read.Session is not null),
             PrefersLeader = consistency is Consistency.Linearizable,
-            // Such a response is at least as new as all that this client has seen at its site.
+            // Such a response is at least as new as all that this client has seen at this site.
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
             OnPartial = read.OnPartial,
             Timeout = read.Patience,
@@ -64,7 +64,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     {
         var headers = WriteHeaders(name, write);
         var grantSession = GrantSessionOf(write);
-        var ofOtherSites = TokenOfOtherSites(write.Session, target);
+        var otherSitesToken = TokenOfOtherSites(write.Session, target);
 
         // RepeatsAfter is set if an earlier call, that long ago, may have made this same write. This call is then a
         // retry from its first attempt on, and is dated back to that call.
@@ -75,12 +75,14 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             Body = body,
             ContentType = HeaderText.OrNone(write.ContentType, "The content type"),
             Headers = [.. headers],
-            // A node rejects a fence beside the token of another site, so that needs the grant's token before it.
+            // A fenced write carries the token of its grant, followed by the tokens of other sites. Without the grant's
+            // token first, a node would reject a fence that comes with another site's token. So a fence that this
+            // client was not granted is sent without the client's own token.
             Session = grantSession is not null
-                ? SessionTracker.WithOtherSites(grantSession, ofOtherSites)
-                : (write.Fences.IsDefaultOrEmpty || write.Session is not null ? ofOtherSites : null),
+                ? SessionTracker.WithOtherSites(grantSession, otherSitesToken)
+                : (write.Fences.IsDefaultOrEmpty || write.Session is not null ? otherSitesToken : null),
             Tracker = write.Session?.Tracker,
-            MayDropSession = ofOtherSites is not null && write.Fences.IsDefaultOrEmpty,
+            MayDropSession = otherSitesToken is not null && write.Fences.IsDefaultOrEmpty,
             IsFenced = grantSession is not null,
             PrefersLeader = true,
             AdvancesSession = true,
@@ -147,11 +149,15 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         return null;
     }
 
-    /// <summary>The token for a call about a table, if its session may have seen more than the node.</summary>
+    /// <summary>
+    /// Returns the session token that makes a node wait until it has the changes which the session has seen at other
+    /// sites; null if none is needed. Only tables are shared between sites, so calls about anything else need none. A
+    /// <see cref="ClientSession"/> may have been used at any site, so its token is always sent.
+    /// </summary>
     private string? TokenOfOtherSites(ClientSession? specified, string target)
     {
         var token = specified is null ? session.TokenOfOtherSites : specified.Token;
-        return token is not null && Array.Exists(_ofTables, root => target.StartsWith(root, StringComparison.Ordinal))
+        return token is not null && Array.Exists(_tablePaths, root => target.StartsWith(root, StringComparison.Ordinal))
             ? token
             : null;
     }
@@ -196,7 +202,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     }
 
     /// <summary>
-    /// Creates a fence that is bound to the history in which it was granted, because a restore reuses fence numbers.
+    /// Creates a fence that remembers the session token of its grant: see <see cref="GrantSessionOf"/>.
     /// </summary>
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };

@@ -58,10 +58,10 @@ internal static class RetryPolicy
             (Attempt.Responded response, _) when IsResult(response) => Verdict.Done,
             (Attempt.Responded response, CallKind.Read) => AfterRead(response),
             // A table without a leader had too few replicas for the write in time, or has rejected a retry as unsafe.
-            // It stores no outcomes for a retry to look up. Marking one (Idempotency-Repeat) only keeps it harmless.
+            // Such a table stores no outcomes, so a further retry could not find out whether the write was applied.
             (Attempt.Responded { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
-            // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
-            // this site.
+            // The row belongs to another site (its home), which has applied the write. A retry with the same key keeps
+            // waiting until the write has replicated to this site.
             (Attempt.Responded { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
                 Verdict.Retry,
             (Attempt.Responded response, CallKind.Write) => AfterWrite(response),

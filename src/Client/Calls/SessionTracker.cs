@@ -9,20 +9,27 @@ namespace RaftCluster.Client;
 /// </summary>
 /// <remarks>
 /// A token says how much the client has seen, so that a session read is served only by a node that has at least that.
-/// It is valid in one history of one cluster. A restore starts another history, whose revisions can't be compared with
-/// the old ones. A token's first characters name its history. The tokens of sites stand in a row, the latest first.
+/// It is Base64url text, of which this class reads a few fixed ranges.
+/// <para>
+/// A token is valid in one history: the life of a cluster until it is restored or recreated. The revisions of two
+/// histories can't be compared. A token's first characters name its history.
+/// </para>
+/// <para>
+/// Sites are clusters that share tables. Each site issues a token of <see cref="SiteTokenLength"/> characters. A
+/// session that has been at site A and then at site B has B's token followed by A's, in one string.
+/// </para>
 /// </remarks>
 internal sealed class SessionTracker
 {
     /// <summary>
-    /// The length of a token's prefix that identifies the history: its format, and the cluster's id, which a restore
-    /// regenerates.
+    /// The length of a token's prefix that identifies the history: the token's format, and the cluster's id, which a
+    /// restore regenerates.
     /// </summary>
     private const int HistoryLength = 12;
 
     /// <summary>
-    /// The length of that prefix with the random marker that follows it, which each new cluster generates. Only the
-    /// tokens of an empty node may lack the marker.
+    /// The length of that prefix together with the marker that follows it: a random number that tells two clusters with
+    /// the same id apart. Only the tokens of a node without any revision may lack the marker.
     /// </summary>
     private const int MarkedHistoryLength = 17;
 
@@ -30,13 +37,13 @@ internal sealed class SessionTracker
     private const int MaxSites = 8;
 
     /// <summary>The characters of a site's token that name the site, also across restores.</summary>
-    private static readonly Range _site = 40..52;
+    private static readonly Range _siteRange = 40..52;
 
     /// <summary>The characters of a token that end with its revision, in big-endian bytes.</summary>
-    private static readonly Range _revision = 16..28;
+    private static readonly Range _revisionRange = 16..28;
 
     private volatile TokenState? _current;
-    private volatile bool _wasAdopted;
+    private volatile bool _wasSetByCaller;
 
     /// <summary>The newest token; null for none. Setting it adopts the session of another client.</summary>
     internal string? Token
@@ -44,32 +51,34 @@ internal sealed class SessionTracker
         get => _current?.Token;
         // The revision of a token from another client is unknown.
         set =>
-            (_current, _wasAdopted) = (value is null ? null : new TokenState(value, Revision: null), value is not null);
+            (_current, _wasSetByCaller) = (value is null ? null : new TokenState(value, Revision: null), value is not null);
     }
 
     /// <summary>
-    /// The token, if it was adopted and may name another site; otherwise null. Calls other than session reads need only
-    /// that one, because the leader has all that its own site has acknowledged.
+    /// The token, if the caller has set it and it may name another site; otherwise null. Only such a token must be sent
+    /// with writes and linearizable reads. The leader has all that its own site has acknowledged, but may not have the
+    /// changes of another site yet.
     /// </summary>
     internal string? TokenOfOtherSites =>
-        _wasAdopted
+        _wasSetByCaller
         && _current is { } held
-        && IsOfSites(held.Token)
+        && IsSiteTokens(held.Token)
         && (held.Revision is null || held.Token.Length > SiteTokenLength)
             ? held.Token
             : null;
 
-    /// <summary>Whether two sites have issued two tokens.</summary>
+    /// <summary>Whether the two tokens were last issued by different sites.</summary>
     internal static bool AreOfTwoSites(string one, string other) =>
-        IsOfSites(one) && IsOfSites(other) && !one.AsSpan()[_site].SequenceEqual(other.AsSpan()[_site]);
+        IsSiteTokens(one) && IsSiteTokens(other) && !one.AsSpan()[_siteRange].SequenceEqual(other.AsSpan()[_siteRange]);
 
     /// <summary>
-    /// Adds to a token what another one says of other sites. A response repeats only what its request has sent, which
-    /// is nothing or no newer than <paramref name="held"/>.
+    /// Returns a response's token, extended by the tokens of other sites that <paramref name="held"/> has. For each
+    /// other site, the held token is preferred: the response only echoes what its request has sent, which is never
+    /// newer.
     /// </summary>
     internal static string WithOtherSites(string token, string? held)
     {
-        if (held is null || !IsOfSites(token) || !IsOfSites(held))
+        if (held is null || !IsSiteTokens(token) || !IsSiteTokens(held))
         {
             return token;
         }
@@ -84,13 +93,16 @@ internal sealed class SessionTracker
             Enumerable
                 .Range(0, all.Length / SiteTokenLength)
                 .Select(at => all.Substring(at * SiteTokenLength, SiteTokenLength))
-                .DistinctBy(static one => one[_site])
+                .DistinctBy(static one => one[_siteRange])
                 .Take(MaxSites)
         );
     }
 
-    /// <summary>Gives up a token that a node has rejected, unless another has replaced it meanwhile.</summary>
-    /// <returns>The node's token in its place, if that keeps what was seen at other sites; otherwise null.</returns>
+    /// <summary>Gives up a token that a node has rejected, unless a concurrent response has replaced it.</summary>
+    /// <returns>
+    /// The token to continue with: the one that the node has offered, if that still has the tokens of other sites;
+    /// otherwise null, for a new session.
+    /// </returns>
     internal string? Restart(string? rejected, string? offered)
     {
         var rest = offered is { Length: > SiteTokenLength } && offered != rejected ? offered : null;
@@ -144,7 +156,8 @@ internal sealed class SessionTracker
             }
         }
 
-        // The token of another history always wins. A token that was set by the caller has no revision to compare with.
+        // A token of another history or site always wins, because their revisions can't be compared. A token that was
+        // set by the caller has no known revision, so only a response that is at least as new replaces it.
         bool Supersedes(TokenState held) =>
             held.Revision is { } heldRevision
                 ? revision >= heldRevision
@@ -153,7 +166,10 @@ internal sealed class SessionTracker
                 : advances && !IsBefore(token, held.Token);
     }
 
-    /// <summary>A table without a leader responds with the revision of its node, which may lag.</summary>
+    /// <summary>
+    /// Whether a token names an earlier revision of the same history than the held one. That happens with a table
+    /// without a leader, whose responses have the revision of a node that may lag.
+    /// </summary>
     private static bool IsBefore(string token, string held) =>
         RevisionOf(token) is { } revision
         && RevisionOf(held) is { } heldRevision
@@ -161,11 +177,14 @@ internal sealed class SessionTracker
         && revision.AsSpan().SequenceCompareTo(heldRevision) < 0;
 
     private static byte[]? RevisionOf(string token) =>
-        token.Length > _revision.End.Value && Base64Url.IsValid(token.AsSpan()[_revision])
-            ? Base64Url.DecodeFromChars(token.AsSpan()[_revision])
+        token.Length > _revisionRange.End.Value && Base64Url.IsValid(token.AsSpan()[_revisionRange])
+            ? Base64Url.DecodeFromChars(token.AsSpan()[_revisionRange])
             : null;
 
-    private static bool IsOfSites(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
+    /// <summary>
+    /// Whether a token consists of sites' tokens. The token of a cluster that is no site has another length.
+    /// </summary>
+    private static bool IsSiteTokens(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
 
     /// <summary>
     /// Whether two tokens differ in their first <paramref name="length"/> characters. A token that is too short to name

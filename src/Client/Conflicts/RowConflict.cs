@@ -5,8 +5,8 @@ namespace RaftCluster.Client;
 
 /// <summary>A row with the versions that concurrent writers created.</summary>
 /// <param name="Key">The row's key.</param>
-/// <param name="Context">The token that a write sends to replace the versions that have not lost.</param>
-/// <param name="Versions">The versions, newest first, followed by those that lost.</param>
+/// <param name="Context">A token that names the current versions. A write sends it to replace exactly those.</param>
+/// <param name="Versions">The versions, newest first, followed by those that a conflict rule has discarded.</param>
 public sealed record RowConflict(string Key, string Context, IReadOnlyList<RowVersion> Versions)
 {
     /// <summary>Whether the row has several concurrent versions that need to be resolved.</summary>

@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>A device that has uploaded writes.</summary>
+/// <summary>A device that has uploaded writes: a program that keeps an offline copy of rows.</summary>
 /// <param name="Key">The SHA-256 of its id, in hexadecimal digits.</param>
 /// <param name="Token">The token whose quota it counts against; null for none.</param>
 /// <param name="Number">The number of its last upload.</param>

@@ -23,7 +23,9 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     private readonly Dispatcher _dispatcher;
     private readonly FeedQuery _query;
 
-    // A session token that covers what was delivered. A cluster that was restored or rolled back since then rejects it.
+    // A session token that covers what was delivered. It identifies the history: the life of the cluster up to a
+    // restore or a rollback. A cluster with another history rejects the token, because its revisions hold other
+    // changes.
     private string? _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
@@ -132,9 +134,9 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 }
             }
 
-            // The client's token may be from before a restore. The node then rejects it, and the client adopts the new
-            // one. A feed that has neither a revision to resume at nor a connection behind it does the same. Any other
-            // feed treats the rejection as a failure, because its revisions would mean other changes now.
+            // A restored cluster rejects the old token, and the client then adopts the new one. A feed that has never
+            // connected and has no revision to resume at continues with that token. Any other feed treats the rejection
+            // as a failure, because its revisions would mean other changes now.
             var wasRestored = _dispatcher.TryResetSession(_history, failed);
             if (wasRestored && Next is null && maySwitchHistory)
             {
@@ -208,7 +210,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             case FeedLine.Progress progress:
                 Advance(progress.Revision + 1);
                 return false;
-            // A node that is behind the cursor announces a token that does not cover it yet.
+            // Take the node's token only if it covers all that was delivered. It does not if the node is behind the
+            // cursor.
             case FeedLine.Session session when session.Revision + 1 >= (Next ?? 0):
                 _history = session.Token;
                 return false;

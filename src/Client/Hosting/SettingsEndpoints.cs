@@ -1,6 +1,9 @@
 namespace RaftCluster.Client;
 
-/// <summary>Detects endpoints that were copied from an example together with an API path.</summary>
+/// <summary>
+/// Detects endpoints that include the API path, as <c>http://host:8001/v1/kv</c> does. The client appends that path
+/// itself, so the key <c>a</c> would be stored as <c>v1/kv/a</c>.
+/// </summary>
 internal static class SettingsEndpoints
 {
     private const string Rows = "/v1/kv";

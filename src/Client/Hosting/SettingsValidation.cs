@@ -30,7 +30,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             options.AuthoritiesFile,
             file => new AuthoritiesFile(file).Newest()
         );
-        // A callback takes precedence, and the file is then never read.
+        // If a callback supplies the token, the file is never read, so it only has to exist.
         CheckReadable(
             nameof(options.TokenFile),
             options.TokenFile,

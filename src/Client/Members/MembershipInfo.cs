@@ -62,7 +62,8 @@ public sealed record ListedMember
     public double? LastContactMs { get; init; }
 
     /// <summary>
-    /// The member's zone for placed tables; null until such a table exists or an operator sets the zone.
+    /// The member's zone, such as its rack. A placed table, which stores each row on only some members, spreads a row's
+    /// replicas over zones. Null until such a table exists or an operator sets the zone.
     /// </summary>
     public string? Zone { get; init; }
 
@@ -99,7 +100,8 @@ public sealed record MemberChange
     public int? Priority { get; init; }
 
     /// <summary>
-    /// The member's zone for placed tables. Zone and weight can't be changed together with other properties.
+    /// The member's zone, such as its rack. A placed table, which stores each row on only some members, spreads a row's
+    /// replicas over zones. Zone and weight can't be changed together with other properties.
     /// </summary>
     public string? Zone { get; init; }
 

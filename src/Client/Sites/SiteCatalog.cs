@@ -5,6 +5,10 @@ namespace RaftCluster.Client;
 
 /// <summary>
 /// Manages sites, the clusters that share tables with this one (<c>/v1/sites</c>). Requires an administrator's token.
+/// <para>
+/// A link is the connection over which this site pulls another site's changes. Some shared tables let only one site
+/// write each key prefix, and that site is the prefix's home.
+/// </para>
 /// </summary>
 public sealed class SiteCatalog
 {
@@ -57,8 +61,10 @@ public sealed class SiteCatalog
     /// </summary>
     /// <param name="name">The other site's name.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    /// <returns>The round. It has ended when <see cref="SiteInfo.Comparison"/> shows it, or a later one, for both
-    /// sites.</returns>
+    /// <returns>
+    /// The comparison's number. It has ended when <see cref="SiteInfo.Comparison"/> shows this number, or a higher one,
+    /// for both sites.
+    /// </returns>
     /// <exception cref="RaftClusterException">There is no such site, or the leader's version can't compare.</exception>
     public async Task<long> CompareAsync(string name, CancellationToken cancellation = default)
     {
@@ -136,7 +142,8 @@ public sealed class SiteCatalog
         );
 
     /// <summary>
-    /// Confirms that a table should join the other sites' table, when the link is waiting for that decision.
+    /// Confirms that a table should be merged with the other sites' table of the same name. A link waits for this
+    /// decision if the two may be different tables, as after one site has stopped sharing it.
     /// </summary>
     /// <remarks>Rows from an earlier sharing then merge, also those that another site has deleted since.</remarks>
     /// <param name="table">The table.</param>
@@ -167,8 +174,8 @@ public sealed class SiteCatalog
         UnshareAsync(table, force: false, cancellation);
 
     /// <summary>
-    /// Stops sharing a table, optionally even if this site is a home. The table's owner then becomes the home of those
-    /// rows.
+    /// Stops sharing a table, optionally even if this site is a home. The table's owner, the first of its sites, then
+    /// becomes the home of those rows.
     /// </summary>
     /// <param name="table">The table.</param>
     /// <param name="force">Whether to leave even if this site is a home.</param>
@@ -218,8 +225,9 @@ public sealed class SiteCatalog
     }
 
     /// <summary>
-    /// The definition that ends a sharing: an empty list of sites, and none of the settings that only a shared table
-    /// has. For a table that is not shared, the empty list confirms an earlier end. The table kv accepts no list.
+    /// Returns the definition that stops sharing a table: it has an empty list of sites, and none of the settings that
+    /// only a shared table has. A table that is no longer shared gets the empty list too, which confirms that this was
+    /// intended. The exception is kv, whose definition accepts no list.
     /// </summary>
     private static TableDefinition Unshared(TableDefinition found) =>
         found.Sites is null

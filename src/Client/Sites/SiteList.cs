@@ -9,7 +9,7 @@ public sealed record SiteList
     /// <summary>How many rows of shared tables have several versions.</summary>
     public long Conflicts { get; init; }
 
-    /// <summary>How many versions lost, and are kept to be read.</summary>
+    /// <summary>How many versions a conflict rule has discarded. They are kept, and can still be read.</summary>
     public long Lost { get; init; }
 
     /// <summary>This cluster's original id, which a restore preserves; null before it has a site name.</summary>
@@ -53,7 +53,9 @@ public sealed record SiteList
 /// <summary>A table whose sharing has ended.</summary>
 /// <param name="Table">Its name.</param>
 /// <param name="At">When the sharing ended at this site.</param>
-/// <param name="Implied">Whether a definition ended it by omitting its sites, and none has stated them since.</param>
+/// <param name="Implied">
+/// Whether the sharing may have ended by accident: a definition omitted <c>sites</c>, and no later one has stated them.
+/// </param>
 public sealed record UnsharedTable(string Table, DateTimeOffset At, bool Implied);
 
 /// <summary>Another cluster that tables are shared with.</summary>
@@ -109,7 +111,7 @@ public sealed record SiteInfo
     /// <summary>How far the rows of both were compared; null from nodes of older versions.</summary>
     public SiteComparison? Comparison { get; init; }
 
-    /// <summary>Why the link waits, as a sentence; null when it does not.</summary>
+    /// <summary>Why replication from the site is stalled, as a sentence; null if it is not.</summary>
     public string? Waits { get; init; }
 
     /// <summary>

@@ -28,7 +28,7 @@ public sealed record SubscriptionDefinition
     /// <summary>The column whose value orders the events, in place of the row's key.</summary>
     public string? By { get; init; }
 
-    /// <summary>Which changes of shared tables it sees.</summary>
+    /// <summary>For shared tables: whether it also delivers the changes that other sites have made.</summary>
     public SubscriptionOrigin? Origin { get; init; }
 
     /// <summary>The first revision of a new subscription: 0 for all rows first, null for the next change.</summary>

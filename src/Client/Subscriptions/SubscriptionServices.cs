@@ -45,7 +45,10 @@ public static class SubscriptionServices
         ));
     }
 
-    /// <summary>Adds such a service, which reads rows by reflection with the web's defaults for JSON.</summary>
+    /// <summary>
+    /// Adds a hosted service that hands each event of a subscription to a handler. It reads rows by reflection, with
+    /// the web's defaults for JSON.
+    /// </summary>
     /// <typeparam name="T">The rows' type.</typeparam>
     /// <typeparam name="THandler">
     /// The handler, which is registered as a scoped service unless it is already registered.

@@ -52,7 +52,9 @@ public sealed record SubscriptionStatus(
     /// <summary>The length of their events, in bytes.</summary>
     public long DeadBytes { get; init; }
 
-    /// <summary>The history that the cluster holds for it; null for none.</summary>
+    /// <summary>
+    /// The old revisions that are kept from compaction because it has yet to deliver them; null for none.
+    /// </summary>
     public HeldHistory? Held { get; init; }
 
     /// <summary>The revisions that it has lost; null for none.</summary>

@@ -4,8 +4,9 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Converts the replica count of a table definition to and from JSON: a number, "all", or "majority", which is null. It
-/// is public for programs that use JSON source generation.
+/// Converts the replica count of a table definition to and from JSON: a number, "all", or "majority", which is null. A
+/// word that only a newer release knows is kept as a reserved number, and written back unchanged. The class is public
+/// for programs that use JSON source generation.
 /// </summary>
 public sealed class CopyCountConverter : JsonConverter<int?>
 {

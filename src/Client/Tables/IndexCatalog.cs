@@ -129,7 +129,8 @@ public class IndexCatalog
         CancellationToken cancellation = default
     )
     {
-        // Without a wait of the usual length, the call stays with its node and is never sent twice at once.
+        // A verification may be slow. A call without the Raft-Wait header gives its node the whole timeout, and no
+        // second copy of it is sent meanwhile.
         var call = _requests.Read("index.verify", $"{PathOf(name)}/verify", options ?? ReadOptions.Default) with
         {
             Method = HttpMethod.Post,

@@ -15,8 +15,9 @@ public sealed record LeaderlessOptions
     public const int All = -1;
 
     /// <summary>
-    /// The replication factor. A number makes a new table a placed table. With null, every voter stores all rows, and
-    /// an existing placed table keeps its number.
+    /// The replication factor. With a number, a new table is a placed table: it is split into partitions, and each
+    /// partition is stored on that many members. With null, every voter stores all rows, and an existing placed table
+    /// keeps its number.
     /// </summary>
     [JsonConverter(typeof(CopyCountConverter))]
     public int? N { get; init; }
@@ -66,7 +67,9 @@ public enum ConflictRule
     [JsonStringEnumMemberName("record")]
     Record,
 
-    /// <summary>As <see cref="Record"/>, but while several are open a write must say what it replaces.</summary>
+    /// <summary>
+    /// As <see cref="Record"/>, but while a row has several versions, a write must say which it replaces.
+    /// </summary>
     [JsonStringEnumMemberName("prompt")]
     Prompt,
 

@@ -39,7 +39,9 @@ public readonly record struct Quorum
 /// <param name="Total">The total number of replicas.</param>
 public readonly record struct CopyCount(int Having, int Total)
 {
-    /// <summary>For a placed table: how many of them are stand-ins for unreachable replicas.</summary>
+    /// <summary>
+    /// For a placed table: how many of them are other members that hold the write for an unreachable replica.
+    /// </summary>
     public int StandIns { get; init; }
 
     /// <summary>The count as <c>Raft-Copies</c> has it, as 2/3.</summary>

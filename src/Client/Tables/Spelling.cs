@@ -6,7 +6,10 @@ namespace RaftCluster.Client;
 /// <summary>Detects a JSON context with the wrong naming policy, which would read every property as null.</summary>
 internal static class Spelling
 {
-    /// <summary>Throws if the row has no property of the type, but has one in another spelling.</summary>
+    /// <summary>
+    /// Throws if none of the row's names matches a property of the type, but one would match in another spelling, as
+    /// <c>user_name</c> and <c>UserName</c> do.
+    /// </summary>
     internal static void Check(ReadOnlySpan<byte> json, JsonTypeInfo type)
     {
         if (type.Kind is not JsonTypeInfoKind.Object || type.Options.PropertyNameCaseInsensitive)

@@ -7,8 +7,9 @@ namespace RaftCluster.Client;
 /// does that knows nothing of the sharing.
 /// </summary>
 /// <remarks>
-/// It is needed only if the write is conditional: it names the definition's revision in <c>If-Match</c>. A node takes
-/// such a write for the end of the sharing if it changes nothing else. So the client states the sites itself.
+/// A node normally keeps the sharing by itself. The exception is a write that names the definition's revision in
+/// <c>If-Match</c>, and changes nothing but the sites: the node takes it as a request to stop sharing. Before such a
+/// write, <see cref="TableCatalog"/> therefore copies the stored settings into the new definition.
 /// </remarks>
 internal static class StatedSharing
 {

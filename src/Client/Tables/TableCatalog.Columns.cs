@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <content>Changes of single columns, which the leader applies to the current definition.</content>
+/// <content>
+/// The part of the client's API for tables that adds or drops one column. The leader applies the change to the current
+/// definition. <c>_requests</c> builds a call, and <c>ChangeAsync</c> sends it.
+/// </content>
 public partial class TableCatalog
 {
     /// <summary>Adds a column, or replaces the one with its name. The other columns stay.</summary>

@@ -84,8 +84,9 @@ public partial class TableCatalog
     }
 
     /// <summary>
-    /// Replaces a definition. If the write names a revision and the table is shared, the request states <c>sites</c>:
-    /// none if the caller has read the definition (at <paramref name="readAt"/>) and removed them, else the table's.
+    /// Replaces a definition. A write that names a revision and omits <c>sites</c> is ambiguous for a shared table, so
+    /// this states the sites. If the caller has read the current definition (at <paramref name="readAt"/>) and removed
+    /// them, it sends an empty list, which stops the sharing. Otherwise it sends the table's sites.
     /// </summary>
     private async Task<DefineResult> ReplaceStatingSitesAsync(
         string name,
@@ -95,6 +96,7 @@ public partial class TableCatalog
         CancellationToken cancellation
     )
     {
+        // Skip a byte order mark. The definition is sent as it is unless it is the ambiguous case.
         var start = definition.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
         if (
             options is not { When.NamesRevision: true }

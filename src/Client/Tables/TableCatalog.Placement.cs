@@ -4,9 +4,10 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <content>
-/// The part of the client's API for tables that shows and controls where the rows of placed tables are.
-/// <c>_requests</c> builds a call, and <c>_dispatcher</c> sends it with retries. It throws for all errors but 404 and
-/// 412, which it returns. <c>Path</c> is <c>/v1/tables</c>.
+/// The part of the client's API for tables that shows and controls where the rows of placed tables are. A placed table
+/// has no leader, and is split into partitions, each of which is stored on only some members. <c>_requests</c> builds a
+/// call, and <c>_dispatcher</c> sends it with retries. It throws for all errors but 404 and 412, which it returns.
+/// <c>Path</c> is <c>/v1/tables</c>.
 /// </content>
 public partial class TableCatalog
 {

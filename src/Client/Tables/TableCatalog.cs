@@ -173,8 +173,8 @@ public partial class TableCatalog
     ) => ReplaceStatingSitesAsync(name, definition, readAt: null, options, cancellation);
 
     /// <summary>
-    /// Replaces a definition. With <paramref name="force"/>, this site overrules a lost site, as when it takes over the
-    /// rows whose home that was.
+    /// Replaces a definition. <paramref name="force"/> allows a change that normally only another site may make, for
+    /// when that site is permanently lost.
     /// </summary>
     internal Task<DefineResult> ReplaceAsync(
         string name,

@@ -1,6 +1,9 @@
 namespace RaftCluster.Client;
 
-/// <summary>Where the partitions of a placed table are.</summary>
+/// <summary>
+/// Where the partitions of a placed table are. A placed table has no leader, and is split by key into partitions, each
+/// of which is stored on only some members.
+/// </summary>
 /// <param name="Table">The table's name.</param>
 /// <param name="N">The replication factor.</param>
 /// <param name="Partitions">How many partitions it has.</param>

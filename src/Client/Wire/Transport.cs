@@ -56,8 +56,9 @@ internal sealed class Transport : IDisposable
     internal HttpMessageInvoker Http { get; }
 
     /// <summary>
-    /// Opens a connection for each request. A balancer of TCP connections chooses a node only then, so any pooled
-    /// connection may lead to the node that is silent.
+    /// Opens a new connection for each request, for the further copies of a late read (<see cref="HedgedRead"/>). A TCP
+    /// load balancer chooses a node only when a connection is opened, so any pooled connection may lead to the node
+    /// that does not respond.
     /// </summary>
     internal HttpMessageInvoker Unpooled => _unpooled ?? Http;
 
@@ -159,7 +160,9 @@ internal sealed class Transport : IDisposable
         return file.Newest;
     }
 
-    /// <summary>The same for the client's own certificate; null if it has none.</summary>
+    /// <summary>
+    /// Returns a function for the client's current certificate; null if it has none. Its files are read once now too.
+    /// </summary>
     /// <exception cref="IOException">The files of the client's certificate can't be read, or hold none.</exception>
     private static Func<X509Certificate2>? Certificate(RaftClusterOptions options)
     {

@@ -7,12 +7,14 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The words that stand for enums in JSON. A word of a later release is read as a negative value without a name, which
-/// is written back as that word. Its number holds only within one process.
+/// Converts enums to and from the words that stand for them in JSON. A newer node may send a word that this client has
+/// no enum member for, called a later word here. It is read as a negative value without a name, and written back as the
+/// same word, so that a definition can be read and stored again without loss. That value is valid only within one
+/// process.
 /// </summary>
 public static class WireWords
 {
-    /// <summary>No release has so many words, so a server that sends more can't fill the memory.</summary>
+    /// <summary>Limits the memory that a faulty server can fill with unknown words. No release has so many.</summary>
     private const int MaxLaterWords = 1000;
 
     private static readonly List<string> _later = [];
@@ -27,6 +29,10 @@ public static class WireWords
         where T : struct, Enum =>
         Known<T>.ByWord.TryGetValue(word, out var value) ? value : Unsafe.BitCast<int, T>(NumberOfLater(word));
 
+    /// <summary>
+    /// Assigns an unknown word its number. The numbers count up from <see cref="int.MinValue"/>, far from those of any
+    /// enum member.
+    /// </summary>
     internal static int NumberOfLater(string word)
     {
         lock (_later)

@@ -6,15 +6,22 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl cert rotate</c>: replaces the CA of a folder, and the nodes' certificates. Clients must learn of the new
-/// CA in between, so it takes two runs. Meanwhile <c>ca.crt</c> has both CAs, and first that of <c>ca.key</c>. Any
-/// other CA in it, such as another site's, stays.
+/// <c>raftctl cert rotate</c>: replaces the CA in a folder, and the nodes' certificates, while the cluster serves. It
+/// takes two runs, because the operator must give the new CA to all clients in between.
+/// <para>
+/// The first run makes the new CA, and has all nodes trust both. The second one (<c>--finish</c>) gives the nodes
+/// certificates of the new CA, and then withdraws the old one. Between the runs, <c>ca.crt</c> lists the new CA first,
+/// and <c>ca.key</c> is its key. Any other CA in <c>ca.crt</c>, such as another site's, stays.
+/// </para>
 /// </summary>
 internal sealed class AuthorityRotation(Rotation rotation, string folder)
 {
     private string AuthorityFile => Path.Combine(folder, "ca.crt");
 
-    /// <summary>Has the old CA's fingerprint between the runs. <c>ca.crt</c> does not show which it is.</summary>
+    /// <summary>
+    /// The file with the old CA's fingerprint between the runs. <c>ca.crt</c> may have several other CAs, and does not
+    /// show which one is being replaced.
+    /// </summary>
     private string OutgoingFile => Path.Combine(folder, "ca.outgoing");
 
     private DateTimeOffset Now => rotation.Context.Terminal.Time.GetUtcNow();
@@ -49,10 +56,11 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         var authorities = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal);
         using var client = new RaftClusterClient(rotation.Options with { Authorities = authorities });
         var reports = await rotation.ExamineAsync(client);
-        var known = authorities.Select(FingerprintOf).Distinct().ToList();
+        var knownFingerprints = authorities.Select(FingerprintOf).Distinct().ToList();
         var outgoing = File.Exists(OutgoingFile) ? File.ReadAllText(OutgoingFile).Trim() : "";
-        var hasBegun = known.IndexOf(outgoing) > 0;
-        var old = hasBegun ? outgoing : known[0];
+        // The first run has put the new CA at index 0, and so the old one behind it.
+        var hasBegun = knownFingerprints.IndexOf(outgoing) > 0;
+        var old = hasBegun ? outgoing : knownFingerprints[0];
         foreach (var (node, report) in reports)
         {
             if (report.Certificate is not { Names: not null, TrustedAuthorities: { } trusted })
@@ -60,13 +68,13 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
                 return Rotation.Refusal($"{node} has no certificate, or runs a release before 0.5.0");
             }
 
-            if (trusted.Except(known).Any())
+            if (trusted.Except(knownFingerprints).Any())
             {
                 return Rotation.Refusal($"{node} trusts a CA that {AuthorityFile} lacks, and would lose it");
             }
 
-            // The CA that signs the nodes would stay valid.
-            if (report.Certificate.Authority != old && report.Certificate.Authority != known[0])
+            // If a third CA has signed a node's certificate, this rotation would leave that CA valid.
+            if (report.Certificate.Authority != old && report.Certificate.Authority != knownFingerprints[0])
             {
                 return Rotation.Refusal(
                     $"the certificate of {node} is not of the first CA in {AuthorityFile}, which is the one to replace"
@@ -86,11 +94,11 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
 
         CertificateFiles.AddAuthority(folder, hasBegun, CertCommand.AuthorityValidity, Now);
         var all = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal);
-        var fingerprint = FingerprintOf(all[0]);
+        var newFingerprint = FingerprintOf(all[0]);
         var failure = await StepAsync(
             "trusts the new CA",
             (_, files) => File.Copy(AuthorityFile, Path.Combine(files, "ca.crt")),
-            shown => shown.TrustedAuthorities!.Contains(fingerprint)
+            shown => shown.TrustedAuthorities!.Contains(newFingerprint)
         );
         if (failure is null && !finishes)
         {
@@ -112,7 +120,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             await StepAsync(
                 "has a certificate of the new CA",
                 (member, files) => Issue(member.Id, reports[member.Id].Certificate!.Names!, files),
-                shown => shown.Authority == fingerprint
+                shown => shown.Authority == newFingerprint
             )
             ?? await StepAsync(
                 "rejects the old CA",
@@ -131,6 +139,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
 
         return failure;
 
+        // Installs the files that "write" makes on each member, and waits until "holds" is true for its certificate.
         Task<Failure?> StepAsync(string goal, Action<ListedMember, string> write, Func<CertificateInfo, bool> holds) =>
             rotation.StepAsync(
                 goal,

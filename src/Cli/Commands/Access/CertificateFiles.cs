@@ -45,8 +45,8 @@ internal static class CertificateFiles
     }
 
     /// <summary>
-    /// Makes a new CA the folder's signer, and keeps the old one behind it in <c>ca.crt</c>. The new files wait in a
-    /// subfolder, so that a second call completes one that was interrupted.
+    /// Makes a new CA the folder's signer. <c>ca.crt</c> then lists the new CA first, followed by the old ones. The new
+    /// files are made in a subfolder and moved one by one, so that a second call can complete an interrupted one.
     /// </summary>
     /// <param name="folder">Where the old CA is.</param>
     /// <param name="hasBegun">Whether <c>ca.crt</c> has the new CA already.</param>

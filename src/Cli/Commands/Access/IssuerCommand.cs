@@ -120,7 +120,10 @@ internal static class IssuerCommand
         return ExitCodes.Ok;
     }
 
-    /// <summary>A claim such as <c>sub</c> is unique only within its issuer.</summary>
+    /// <summary>
+    /// Warns if two issuers grant rights on the same prefix with a placeholder, as in <c>notes/{sub}/</c>. A claim such
+    /// as <c>sub</c> is unique only within its issuer, so two different users could get the same rows.
+    /// </summary>
     private static async Task WarnOfSharedRowsAsync(CommandContext context, RaftClusterClient client, IssuerInfo issuer)
     {
         foreach (var other in await client.Issuers.ListAsync(context.Cancellation))

@@ -70,7 +70,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     /// <summary>Finds the members. One that is down would miss a step and be locked out, so all must respond.</summary>
     internal async Task<Dictionary<string, NodeReport>> ExamineAsync(RaftClusterClient client)
     {
-        // A placeholder has no node, and so no files.
+        // A member without a URL is only a placeholder in the list of members. It has no node that could take files.
         var listed = await client.Members.ListAsync(context.Cancellation);
         Members = [.. listed.Members.Where(member => member.Url is not null)];
         var reports = new Dictionary<string, NodeReport>();
@@ -155,9 +155,13 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
             Outcome.Unknown
         );
 
+    /// <summary>
+    /// Writes a member's files into a temporary folder, and runs the operator's command (<c>--exec</c>) on it. Returns
+    /// how that command failed; null if it succeeded.
+    /// </summary>
     private async Task<string?> InstallAsync(ListedMember member, Action<ListedMember, string> write)
     {
-        // Only its owner can enter such a folder.
+        // The files are secret, and only the current user can enter a temporary folder that is made this way.
         var folder = Directory.CreateTempSubdirectory("raftctl-");
         try
         {

@@ -4,7 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Changes the limits of a signed-in user, whom <c>token usage</c> lists as <c>ISSUER:SUBJECT</c>.</summary>
+/// <summary>
+/// <c>raftctl token set ISSUER:SUBJECT</c>: changes the limits of a user who signs in with a JWT. Such a user has no
+/// token in the cluster, so the limits are stored in the issuer's definition.
+/// </summary>
 internal static class SubjectLimits
 {
     /// <returns>The exit code; null if the name is not that of a user.</returns>
@@ -16,6 +19,7 @@ internal static class SubjectLimits
     )
     {
         var cancellation = context.Cancellation;
+        // The name is a user's if it starts with an issuer's name, and no token has that name.
         if (
             name.Split(':', 2) is not [var issuerName, [_, ..] subject]
             || (await client.Issuers.ListAsync(cancellation)).FirstOrDefault(one => one.Name == issuerName)
@@ -35,6 +39,7 @@ internal static class SubjectLimits
             );
         }
 
+        // Merge the change into the user's limits. A null value removes a limit.
         var all = issuer.SubjectLimits?.ToDictionary() ?? [];
         var limits = (all.GetValueOrDefault(subject)?.AsEnumerable() ?? [])
             .Where(limit => !change.Limits!.ContainsKey(limit.Key))

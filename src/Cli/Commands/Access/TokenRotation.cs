@@ -6,15 +6,20 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl token rotate</c>: replaces the first token of the administrators' file. Nodes call each other with their
-/// first token, so all must accept the new one before any sends it, and all must send it before any rejects the old.
+/// <c>raftctl token rotate</c>: replaces the administrators' token, the first line of the <c>--admin-token-file</c>
+/// that every node has. A node accepts all tokens of its file, and sends the first one when it calls another node. So
+/// the rotation installs three versions of the file, each on all nodes before the next: the old token followed by the
+/// new one, the new token followed by the old one, and the new token alone.
 /// </summary>
 internal sealed class TokenRotation(Rotation rotation, string file)
 {
     /// <summary>The name that nodes give to every token of their file.</summary>
     private const string FileTokenName = "admin-token-file";
 
-    /// <summary>Marks the tokens that the last step removes, also those of a run that was interrupted.</summary>
+    /// <summary>
+    /// The comment on those lines of the file that the last step removes. It also identifies such lines from a run that
+    /// was interrupted.
+    /// </summary>
     private const string Temporary = " # until 'raftctl token rotate' has ended";
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -51,15 +56,16 @@ internal sealed class TokenRotation(Rotation rotation, string file)
         }
 
         var lines = text.Split('\n');
-        var (number, old) = TokenLines.Of(text).First();
-        var earlier = lines.Where(IsTemporary).Select(line => line[..^Temporary.Length]).ToList();
+        var (lineNumber, old) = TokenLines.Of(text).First();
+        var leftovers = lines.Where(IsTemporary).Select(line => line[..^Temporary.Length]).ToList();
 
-        // No request shows which token a node has first. So the second step adds a token only to be asked for.
+        // No request shows which token a node has first. So the second version of the file also has a throwaway token,
+        // the probe. A node that accepts the probe has loaded that version.
         var (next, probe) = (NewToken(), NewToken());
         var failure =
-            await StepAsync("accepts the new token", old, [.. earlier, next], next, isAccepted: true)
-            ?? await StepAsync("sends the new token", next, [.. earlier, old, probe], probe, isAccepted: true)
-            ?? await StepAsync("rejects the old token", next, [], old, isAccepted: false);
+            await StepAsync("accepts the new token", old, [.. leftovers, next], next, isAccepted: true)
+            ?? await StepAsync("sends the new token", next, [.. leftovers, old, probe], probe, isAccepted: true)
+            ?? await StepAsync("rejects the old token", next, temporary: [], old, isAccepted: false);
         if (failure is null)
         {
             await rotation.SayAsync("done", $"done: {file} has the new token");
@@ -67,12 +73,16 @@ internal sealed class TokenRotation(Rotation rotation, string file)
 
         return failure;
 
+        // Installs one version of the file, with "first" as its first token and the temporary ones at its end. A node
+        // has loaded it once the token "asked" is accepted or rejected, as "isAccepted" says.
         async Task<Failure?> StepAsync(string goal, string first, string[] temporary, string asked, bool isAccepted)
         {
-            lines[number - 1] = first;
+            lines[lineNumber - 1] = first;
             string[] content = [.. lines.Where(line => !IsTemporary(line)), .. temporary.Select(t => t + Temporary)];
 
-            // The file keeps a token as long as any node has it, or a repeated run would take it for somebody else's.
+            // The operator's file must have each token for as long as any node has it. Otherwise a repeated run would
+            // take the token for somebody else's, and refuse to go on. So save before adding one, and after removing
+            // one.
             if (isAccepted)
             {
                 await SaveAsync();
@@ -83,7 +93,7 @@ internal sealed class TokenRotation(Rotation rotation, string file)
                 goal,
                 (_, folder) =>
                 {
-                    // The copy has the file's mode.
+                    // Copy the file first, so that the new one gets its permissions.
                     var copy = Path.Combine(folder, "admin-token");
                     File.Copy(file, copy);
                     File.WriteAllLines(copy, content);
@@ -105,14 +115,14 @@ internal sealed class TokenRotation(Rotation rotation, string file)
     }
 
     /// <summary>
-    /// The nodes' files are replaced, so a token that only they have would be revoked. A node reports no tokens, but
-    /// their number.
+    /// Refuses the rotation if a node has a token that the operator's file lacks, because replacing the node's file
+    /// would revoke it. A node reports only the number of its tokens, so this counts how many of the file's it accepts.
     /// </summary>
     private async Task<Failure?> CheckNoTokenIsLostAsync(string text, Dictionary<string, NodeReport> reports)
     {
         foreach (var member in rotation.Members)
         {
-            if (reports[member.Id].AdminTokenCount is not { } others)
+            if (reports[member.Id].AdminTokenCount is not { } unknownTokens)
             {
                 await rotation.Context.Terminal.Error.WriteLineAsync(
                     $"raftctl: {member.Id} runs a release before 0.5.0; it loses any token that {file} lacks."
@@ -123,13 +133,13 @@ internal sealed class TokenRotation(Rotation rotation, string file)
             foreach (var token in TokenLines.Of(text).Select(line => line.Text).Distinct())
             {
                 using var client = ClientWith(token);
-                others -= await AcceptsAsync(client, member) ? 1 : 0;
+                unknownTokens -= await AcceptsAsync(client, member) ? 1 : 0;
             }
 
-            if (others > 0)
+            if (unknownTokens > 0)
             {
                 return Rotation.Refusal(
-                    $"{member.Id} has tokens that {file} lacks, and would lose them ({others}): "
+                    $"{member.Id} has tokens that {file} lacks, and would lose them ({unknownTokens}): "
                         + "add the other lines of its --admin-token-file to yours"
                 );
             }

@@ -214,7 +214,10 @@ internal static class BackupCommand
                 + "Default: it waits for 'raftctl site name', because it may be a copy for a test.",
         };
 
-    /// <summary>Null for an archive: only the node's program knows its files, and prints the progress itself.</summary>
+    /// <summary>
+    /// Returns the function for the progress text. It is null for an archive, whose files only <c>raftcluster-node</c>
+    /// knows, and whose progress that program prints itself.
+    /// </summary>
     private static Func<string>? ProgressOf(string[] files, Func<string[], string> describe) =>
         files.Any(ArchiveOptions.IsArchive) ? null : () => describe(files);
 

@@ -9,8 +9,9 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl backup load</c>: runs <c>raftcluster-node</c> to read the rows of a backup, and sends them to the cluster
-/// in batches.
+/// <c>raftctl backup load</c>: completes a restore that was made with <c>--rows-later</c>, which leaves out the rows of
+/// tables that are too large for one node. It runs <c>raftcluster-node</c> to read those rows from the backup, and
+/// sends them to the cluster in batches.
 /// </summary>
 internal static class BackupLoad
 {

@@ -325,7 +325,10 @@ internal sealed class BackupSave
         }
     }
 
-    /// <summary>Why an increment does not extend its base, which is of another history; null if it does.</summary>
+    /// <summary>
+    /// Returns why an incremental backup does not extend its base: the two are from different clusters, or the cluster
+    /// was restored in between. Null if it does.
+    /// </summary>
     private static string? Mismatch(BackupInfo made, BackupInfo? baseBackup) =>
         baseBackup is null || (baseBackup.ClusterId == made.ClusterId && baseBackup.Epoch == made.Epoch)
             ? null

@@ -4,7 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>How a table's columns differ from its earlier ones, and how an earlier row fits them.</summary>
+/// <summary>
+/// For <c>raftctl undo</c>, which writes a table's earlier rows back: compares the columns that the table had then with
+/// those that it has now, and converts an earlier row to the current columns.
+/// </summary>
 internal sealed class ColumnChanges
 {
     private static readonly JsonDocumentOptions _deep = new() { MaxDepth = 256 };
@@ -20,7 +23,7 @@ internal sealed class ColumnChanges
         _now = [.. now.Columns ?? []];
         _then = (then.Columns ?? []).ToDictionary(column => column.Name);
 
-        // Without columns, rows may have any members.
+        // A table without columns takes any JSON object, so no column counts as added or dropped.
         var bothHaveColumns = then.Columns is not null && now.Columns is not null;
         _added = bothHaveColumns ? Array.FindAll(_now, column => !_then.ContainsKey(column.Name)) : [];
         _dropped = bothHaveColumns ? [.. _then.Keys.Except(_now.Select(column => column.Name))] : [];
@@ -45,7 +48,10 @@ internal sealed class ColumnChanges
             .Where(kind => kind.Names.Length > 0)
             .Select(kind => $"columns were {kind.Verb} since ({string.Join(", ", kind.Names)}): {kind.Effect}");
 
-    /// <summary>Returns a row without the dropped columns, and with the live row's values in the added ones.</summary>
+    /// <summary>
+    /// Converts an earlier row to the current columns. It leaves out the dropped columns. For the added ones it takes
+    /// the values of <paramref name="present"/>, the row that has the same key now, if there is one.
+    /// </summary>
     internal ReadOnlyMemory<byte> Fit(Row row, Row? present)
     {
         if (_added.Length + _dropped.Length == 0)
@@ -60,7 +66,10 @@ internal sealed class ColumnChanges
         return Encoding.UTF8.GetBytes($"{{{string.Join(',', members.OfType<string>())}}}");
     }
 
-    /// <summary>Each member as it is written, so that numbers keep their digits and text its escapes.</summary>
+    /// <summary>
+    /// Maps each member's name to its original text, <c>"name":value</c>, so that numbers keep their digits and strings
+    /// their escapes.
+    /// </summary>
     private static Dictionary<string, string> MembersOf(Row row)
     {
         using var json = JsonDocument.Parse(row.Value, _deep);

@@ -23,7 +23,7 @@ internal sealed class RevisionOptions
             Description = "Keeps the revision and the history, also when etcd's clients have used the cluster.",
         };
 
-    /// <summary>Only a restore takes it.</summary>
+    /// <summary>Only <c>backup restore</c> has this option, and <c>recover</c> does not.</summary>
     internal Option<bool> Skip { get; } =
         new("--skip-revisions")
         {

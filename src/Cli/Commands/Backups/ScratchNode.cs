@@ -10,8 +10,9 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Restores an archive into a temporary folder, and serves it on loopback while a command reads it. A restored node
-/// delivers no events and calls no other site.
+/// A temporary node for <c>raftctl undo --archive</c>. It restores scheduled backups into a temporary folder, and
+/// serves them on loopback while the command reads the earlier rows. That is safe beside the live cluster, because a
+/// restored node delivers no events and calls no other site.
 /// </summary>
 internal static class ScratchNode
 {
@@ -35,7 +36,7 @@ internal static class ScratchNode
         {
             PrivateFolder.RestrictToOwner(folder);
             var (http, peer) = FreeAddresses();
-            string[] place =
+            string[] nodeArguments =
             [
                 "--node=undo",
                 $"--data={Path.Combine(folder, "data")}",
@@ -43,7 +44,7 @@ internal static class ScratchNode
                 $"--peer={peer}",
             ];
             var program = NodeProgram.Find();
-            var start = program.Start(["backup", "restore", .. archive, .. place, "--keep-revision"]);
+            var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision"]);
             start.RedirectStandardOutput = true;
             var code = await WhileRunningAsync(start, restore => ShowRestoreAsync(context, restore));
             if (code != 0)
@@ -51,18 +52,19 @@ internal static class ScratchNode
                 return context.Fail(ExitCodes.Local, "restore", "the archive was not restored, so nothing was written");
             }
 
-            // Other users of this machine can reach the port.
+            // Require a token, because other users of this machine can reach the port.
             var (token, tokenFile) = (RandomNumberGenerator.GetHexString(64), Path.Combine(folder, "token"));
             await File.WriteAllTextAsync(tokenFile, token, context.Cancellation);
             start = program.Start([
-                .. place,
+                .. nodeArguments,
                 $"--admin-token-file={tokenFile}",
                 "--log-level=error",
                 "--exit-with-parent",
             ]);
             start.RedirectStandardInput = true;
 
-            // On a node's machine, these variables would make it archive, or join the cluster.
+            // This may run on a node's machine, whose RAFT_ variables would make the temporary node write backups, or
+            // join the live cluster.
             foreach (
                 var name in start
                     .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
@@ -107,7 +109,10 @@ internal static class ScratchNode
         }
     }
 
-    /// <summary>Passes on how new the restored rows are. The other lines are about starting a cluster.</summary>
+    /// <summary>
+    /// Waits for the restore and returns its exit code. Of its output, it prints only the lines that say how new the
+    /// restored rows are. The others are about starting a cluster.
+    /// </summary>
     private static async Task<int> ShowRestoreAsync(CommandContext context, Process restore)
     {
         while (await restore.StandardOutput.ReadLineAsync(context.Cancellation) is { } line)

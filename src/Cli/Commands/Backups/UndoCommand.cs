@@ -118,6 +118,8 @@ internal static class UndoCommand
 
             if (parsed.GetValue(archive) is not { } location)
             {
+                // Without --archive, the rows come from the cluster's history, and any option for archives is a
+                // mistake.
                 var unused = archiveOptions
                     .ToArguments(parsed)
                     .Select(word => word.Split('=')[0])
@@ -128,7 +130,7 @@ internal static class UndoCommand
                     : context.Fail(ExitCodes.Usage, "usage", $"{unused} needs {archive.Name}");
             }
 
-            // The restore takes only times with seconds.
+            // The user may have left out the seconds, which the restore requires. So pass the time in full.
             var arguments = archiveOptions
                 .ToArguments(parsed)
                 .Select(word => word.StartsWith(ToTime, StringComparison.Ordinal) ? $"{ToTime}={time:O}" : word);

@@ -5,7 +5,11 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Compares the earlier rows of a table with the live ones, and writes those that the plan brings back.</summary>
+/// <summary>
+/// The work of <c>raftctl undo</c>. It lists a table's rows as they were at an earlier time, beside those of the live
+/// cluster. It writes back the rows that are gone and, with <c>--overwrite</c>, those that have changed. Rows with new
+/// keys always stay. A table that was dropped is created again.
+/// </summary>
 /// <param name="context">The command.</param>
 /// <param name="live">The live cluster.</param>
 /// <param name="plan">The rows, and whether changed ones stay.</param>
@@ -18,13 +22,15 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 
     private readonly List<string> _shownKeys = [];
     private readonly List<string> _notes = [];
+    // The rows that a unique index has rejected, for WriteCollisionsAsync.
     private readonly ConcurrentQueue<ImportedRow> _collisions = new();
     private string? _firstRejection;
     private long _rejected;
+    // The counts for the report. An earlier row is now missing, changed or unchanged, or is left out as leased.
     private long _missing;
     private long _changed;
     private long _unchanged;
-    private long _newer;
+    private long _newKeys;
     private long _leased;
     private long _written;
 
@@ -73,8 +79,8 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 
         _notes.AddRange(existing is null ? DescribeLosses(definition) : columns.Describe());
         var indexes = await IndexesAsync(source, definition, then);
-        var returning = existing is null ? indexes.Where(index => index.State is IndexState.Ready).ToList() : [];
-        var kept = existing is null ? returning : await IndexesAsync(live, existing, options: null);
+        var recreatedIndexes = existing is null ? indexes.Where(index => index.State is IndexState.Ready).ToList() : [];
+        var kept = existing is null ? recreatedIndexes : await IndexesAsync(live, existing, options: null);
         _notes.AddRange(
             indexes
                 .ExceptBy(kept.Select(index => index.Name), index => index.Name)
@@ -82,11 +88,12 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         );
         if (existing is null && writes)
         {
-            await CreateAsync(definition, returning);
+            await CreateAsync(definition, recreatedIndexes);
         }
 
-        // A client may write a key after the comparison, and the put's condition keeps that row too. A table without a
-        // leader takes no condition, so there the row is read once more.
+        // Without --overwrite, a row that a client creates after the comparison must stay too, so each put requires
+        // that its row is absent. A table without a leader takes no such condition, so there the row is read again
+        // first.
         var readsFirst = plan.KeepsExisting && (existing ?? definition).Leaderless is not null;
         var writer = new RowImport(context, live, readsFirst ? plan with { KeepsExisting = false } : plan);
         var current = existing is null ? AsyncEnumerable.Empty<Row>() : List(live, options: null);
@@ -95,12 +102,12 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             new ParallelOptions { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation },
             (row, stop) =>
                 writes
-                    ? WriteAsync(writer, row, readsFirst, mayWait: !plan.KeepsExisting, stop)
+                    ? WriteAsync(writer, row, readsFirst, defersCollision: !plan.KeepsExisting, stop)
                     : ValueTask.CompletedTask
         );
         await WriteCollisionsAsync(writer);
         await PrintAsync(
-            new(Table, revision, existing is null, _missing, _changed, _unchanged, _newer, _leased, _written, _notes)
+            new(Table, revision, existing is null, _missing, _changed, _unchanged, _newKeys, _leased, _written, _notes)
         );
         return _rejected == 0
             ? ExitCodes.Ok
@@ -131,7 +138,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         }
     }
 
-    /// <summary>The indexes come before the rows, so that no client can take a unique value a second time.</summary>
+    /// <summary>
+    /// Creates the dropped table again. Its indexes are built before any row is written, so that no client can take a
+    /// unique value a second time.
+    /// </summary>
     private async Task CreateAsync(TableDefinition definition, List<IndexInfo> indexes)
     {
         var ifAbsent = new WriteOptions { When = Precondition.Absent };
@@ -143,7 +153,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         }
     }
 
-    /// <summary>The other sites have moved on, and would take the old sharing for another table of this name.</summary>
+    /// <summary>
+    /// Returns a definition without its sharing. The other sites may have continued without this one, and would take
+    /// the recreated table for a different table of the same name.
+    /// </summary>
     private static TableDefinition Unshared(TableDefinition definition)
     {
         var alone = definition with { Revision = null, Sites = null, Home = null };
@@ -166,7 +179,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         }
     }
 
-    /// <summary>Writes the rows whose unique values other rows had. Only a transaction can undo a swap.</summary>
+    /// <summary>
+    /// Writes the rows that a unique index has rejected, in one transaction. If two rows have swapped their unique
+    /// values, neither can be written back alone.
+    /// </summary>
     private async Task WriteCollisionsAsync(RowImport writer)
     {
         try
@@ -179,20 +195,24 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         }
         catch (RaftClusterException unfit) when (unfit is { Outcome: Outcome.NotApplied, Problem.Status: < 500 })
         {
-            // One by one, the rows show which of them is the cause.
+            // Write the rows one by one below, which shows which of them is the cause.
         }
 
         foreach (var row in _collisions)
         {
-            await WriteAsync(writer, row, readsFirst: false, mayWait: false, context.Cancellation);
+            await WriteAsync(writer, row, readsFirst: false, defersCollision: false, context.Cancellation);
         }
     }
 
+    /// <summary>
+    /// Writes one row. With <paramref name="readsFirst"/>, it skips a row that exists. With
+    /// <paramref name="defersCollision"/>, a row that a unique index rejects is queued instead of counted as rejected.
+    /// </summary>
     private async ValueTask WriteAsync(
         RowImport writer,
         ImportedRow row,
         bool readsFirst,
-        bool mayWait,
+        bool defersCollision,
         CancellationToken stop
     )
     {
@@ -208,7 +228,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
                 _ = Interlocked.Increment(ref _written);
             }
         }
-        catch (UniqueViolationException) when (mayWait && _collisions.Count < MaxCollisions)
+        catch (UniqueViolationException) when (defersCollision && _collisions.Count < MaxCollisions)
         {
             _collisions.Enqueue(row);
         }
@@ -230,7 +250,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         return plan.HasColumns ? cluster.Table(Table).ListAsync(query, options) : cluster.ListAsync(query, options);
     }
 
-    /// <summary>Walks both listings, which are in the order of their keys' bytes, and counts each kind of row.</summary>
+    /// <summary>
+    /// Merges the two listings, which are in the order of their keys' bytes. It counts each kind of row, and yields the
+    /// earlier rows that are to be written.
+    /// </summary>
     private async IAsyncEnumerable<ImportedRow> RowsToWrite(
         IAsyncEnumerable<Row> earlier,
         IAsyncEnumerable<Row> current,
@@ -244,14 +267,15 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
         {
             for (; hasMore && IsBefore(now.Current.Key, row.Key); hasMore = await now.MoveNextAsync())
             {
-                _newer++;
+                _newKeys++;
             }
 
             var present = hasMore && now.Current.Key == row.Key ? now.Current : null;
             hasMore = present is null ? hasMore : await now.MoveNextAsync();
             var value = columns.Fit(row, present);
 
-            // A row that has got an expiry since would vanish, whatever its value is.
+            // A row that has been given an expiry since counts as changed even with the same value, because it would
+            // vanish.
             var isSame =
                 present is not null
                 && (present.Lease is null || row.Lease is not null)
@@ -272,7 +296,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 
         for (; hasMore; hasMore = await now.MoveNextAsync())
         {
-            _newer++;
+            _newKeys++;
         }
     }
 
@@ -288,7 +312,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             return false;
         }
 
-        // Its lease may have ended since, and then it is rightly gone.
+        // Leave out a row that had a lease. The lease may have ended since, and then the row should stay deleted.
         if (row.Lease is not null && !plan.WithLeased)
         {
             _leased++;
@@ -323,7 +347,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
             $"  {_missing} rows are gone, and {are} brought back",
             $"  {_changed} were changed, and "
                 + (plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{are} replaced"),
-            $"  {_unchanged} are the same and {_newer} are new, and stay",
+            $"  {_unchanged} are the same and {_newKeys} are new, and stay",
             _leased > 0 ? $"  {_leased} had a lease or a ttl, and are left out (--with-leased includes them)" : null,
             _shownKeys.Count > 0
                 ? $"keys: {string.Join(", ", _shownKeys)}{(others > 0 ? $", and {others} more" : "")}"

@@ -2,7 +2,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Imports a file or a pipe: checks what can be read twice, and then writes it.</summary>
+/// <summary>
+/// The part of <c>raftctl import</c> for a file or a pipe. A file is read twice: first to validate all rows, so that a
+/// mistake changes nothing, and then to write them. A pipe can't be rewound, and is written as it arrives.
+/// </summary>
 internal sealed class FileImport(
     CommandContext context,
     RaftClusterClient client,
@@ -53,6 +56,7 @@ internal sealed class FileImport(
 
         return await WriteAsync(ReaderOf, total);
 
+        // Whether the import could overwrite existing rows, which would lose the columns that the file lacks.
         async Task<bool> MayLoseValuesAsync() =>
             existing is not null && !plan.KeepsExisting && !options.Replaces && await HasRowsAsync();
     }
@@ -105,6 +109,7 @@ internal sealed class FileImport(
         return rows;
     }
 
+    /// <summary>Reads the file once, before the pass that writes it, and rewinds it.</summary>
     private async Task<T> ReadAheadAsync<T>(Func<Stream, Task<T>> read)
     {
         await using var text = await InputText.Utf8Async(source, context.Cancellation);

@@ -44,7 +44,7 @@ internal static class ImportCommand
         {
             Description = "For CSV: creates the table if it is missing, with columns that fit the file.",
         };
-        var mark = new Option<DecimalMark?>("--decimal")
+        var decimalMark = new Option<DecimalMark?>("--decimal")
         {
             Description = "For CSV: whether numbers have a decimal point or comma, where that is not plain.",
             HelpName = "point|comma",
@@ -92,7 +92,7 @@ internal static class ImportCommand
             format,
             key,
             create,
-            mark,
+            decimalMark,
             replace,
             batch,
             keep,
@@ -108,7 +108,7 @@ internal static class ImportCommand
 
             if (
                 result.Given(format) is not (null or ImportFormat.Csv)
-                && ((Option[])[key, create, mark, replace]).Any(option =>
+                && ((Option[])[key, create, decimalMark, replace]).Any(option =>
                     result.GetResult(option) is { Implicit: false }
                 )
             )
@@ -118,7 +118,7 @@ internal static class ImportCommand
 
             // The listed options apply only to files, so they are errors with --from-etcd.
             if (
-                etcd.Validate(result, file, [table, format, keep, leased, key, create, mark, replace, batch]) is
+                etcd.Validate(result, file, [table, format, keep, leased, key, create, decimalMark, replace, batch]) is
                 { } error
             )
             {
@@ -167,12 +167,13 @@ internal static class ImportCommand
                     var csv = new CsvOptions(
                         parsed.GetValue(key),
                         parsed.GetValue(create),
-                        parsed.GetValue(mark),
+                        parsed.GetValue(decimalMark),
                         parsed.GetValue(replace)
                     );
+                    var hasCsvOption = csv is not (null, false, null, false);
                     var isCsv = parsed.GetValue(format) is { } stated
                         ? stated is ImportFormat.Csv
-                        : csv is not (null, false, null, false) || LooksLikeCsv(name, source);
+                        : hasCsvOption || LooksLikeCsv(name, source);
                     var import = new FileImport(
                         context,
                         client,

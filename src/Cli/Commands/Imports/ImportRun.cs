@@ -91,7 +91,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     )
     {
         var rows = ValidRows(reader, cancellation);
-        await foreach (var row in plan.Batches ? LeftByBatches(rows) : rows)
+        await foreach (var row in plan.Batches ? WriteBatchesAndYieldRejected(rows) : rows)
         {
             var key = plan.KeyOf(row);
             if (_inFlight.TryGetValue(key, out var earlier))
@@ -150,10 +150,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>
-    /// Writes rows in transactions, and yields the rows of those that were rejected. One by one, they show which of
-    /// them was the cause.
+    /// Writes rows in transactions of up to <see cref="BatchRows"/>. If a transaction is rejected, this yields its
+    /// rows, so that the caller writes them one by one and finds the row that was the cause.
     /// </summary>
-    private async IAsyncEnumerable<ImportedRow> LeftByBatches(IAsyncEnumerable<ImportedRow> rows)
+    private async IAsyncEnumerable<ImportedRow> WriteBatchesAndYieldRejected(IAsyncEnumerable<ImportedRow> rows)
     {
         await using var next = rows.GetAsyncEnumerator();
         for (var hasMore = true; hasMore; )
@@ -170,7 +170,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             await Task.WhenAll(_inFlight.Values);
-            if (batch.Count > 0 && _fatal is null && !await TryAllAsync(batch))
+            if (batch.Count > 0 && _fatal is null && !await TryWriteBatchAsync(batch))
             {
                 foreach (var row in batch)
                 {
@@ -180,8 +180,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
     }
 
-    /// <summary>Returns false if the rows must be written one by one. No other write is in flight meanwhile.</summary>
-    private async Task<bool> TryAllAsync(List<ImportedRow> batch)
+    /// <summary>
+    /// Writes a batch in one transaction. Returns false if its rows must be written one by one. No other write is in
+    /// flight meanwhile, so the counters need no atomic updates.
+    /// </summary>
+    private async Task<bool> TryWriteBatchAsync(List<ImportedRow> batch)
     {
         try
         {
@@ -220,7 +223,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             if (_fatal is null)
             {
-                await TryAsync(write);
+                await WriteAndCountAsync(write);
                 _ = Interlocked.Increment(ref _tried);
             }
         }
@@ -238,7 +241,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
             : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
 
-    private async Task TryAsync(PendingWrite write)
+    private async Task WriteAndCountAsync(PendingWrite write)
     {
         var row = write.Row;
         var left = plan.TimeToLiveOf(row);
@@ -260,7 +263,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
         catch (RaftClusterException late) when (late.Outcome is Outcome.Applied)
         {
-            // The table's home site applied the write, but it has not been replicated back to this site yet.
+            // The table is shared, and another site (the row's home) has applied the write, but it has not been
+            // replicated back to this site yet.
             _ = Interlocked.Increment(ref _written);
             _ = Interlocked.Increment(ref _writtenButNotReplicated);
             _ = Interlocked.Add(ref _expiring, left is not null ? 1 : 0);
@@ -351,7 +355,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     {
         if (plan.Batches && _replaced > 0)
         {
-            // A key column that is not unique loses rows, and only this line shows it.
+            // If a CSV file's key column is not unique, rows overwrite each other, and only this line shows it.
             await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
         }
 

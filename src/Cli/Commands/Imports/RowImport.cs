@@ -2,7 +2,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Writes imported rows, choosing the kind of request that can carry them.</summary>
+/// <summary>
+/// Writes the rows of <c>raftctl import</c> and <c>raftctl undo</c>, choosing the kind of request that can carry them:
+/// a plain put, or a transaction for many rows or for a key that no URL can hold.
+/// </summary>
 internal sealed class RowImport(CommandContext context, RaftClusterClient client, ImportPlan plan)
 {
     /// <summary>Nodes accept URLs of up to 16 KiB, and each byte of a key takes up to three characters.</summary>
@@ -32,8 +35,9 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var timeLeft = plan.TimeToLiveOf(row);
-        // A row that is meant to stay must not get the default TTL of its new table. Without a time left, two kinds are
-        // meant to stay: an exported row, whose export would have shown its TTL, and one imported without its lease.
+        // A row that is meant to be permanent must not get the default TTL of its new table. If no time left is known,
+        // two kinds of rows are permanent: an exported row, whose export would have shown a TTL, and one that is
+        // imported without its lease.
         var overridesTableTtl =
             timeLeft is null
             && (row.IsListed || row.IsLeased)
@@ -68,7 +72,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <returns>How many of them replaced a row; null if nothing was written, and they must go one by one.</returns>
     internal async Task<int?> PutAllAsync(List<ImportedRow> rows)
     {
-        // A table without a leader has no transactions. And a condition can't see an earlier row with the same key.
+        // A table without a leader has no transactions. And with --keep-existing, two rows with the same key need
+        // separate writes, because all conditions are evaluated before the first put.
         if (
             (!IsForKv && (await _table.Value)?.Leaderless is not null)
             || (plan.KeepsExisting && rows.DistinctBy(static row => row.Key).Count() < rows.Count)
@@ -89,7 +94,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
 
         var result = await transaction.CommitAsync(cancellation: context.Cancellation);
 
-        // All puts of one key in a transaction have the same version.
+        // A row has replaced another unless it has created its key. The puts of a key that this transaction has created
+        // all have version 1, so count each such key once.
         return result.Succeeded
             ? rows.Count - rows.Where((_, at) => result.Of(puts[at]).Version <= 1).DistinctBy(plan.KeyOf).Count()
             : null;
@@ -180,8 +186,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>
-    /// Whether a put may be retried. A put that reaches too few replicas adds its difference to a sum, which could then
-    /// count twice.
+    /// Whether a put with an unknown outcome may be retried. It may not if the table has a sum column: a put adds the
+    /// difference to the old value there, and a retry could add it twice.
     /// </summary>
     private async Task<bool> IsRepeatSafeAsync()
     {

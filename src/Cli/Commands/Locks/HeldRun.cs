@@ -12,7 +12,7 @@ namespace RaftCluster.Cli;
 internal static class HeldRun
 {
     /// <summary>Runs the command, and then releases the lock.</summary>
-    /// <returns>Its exit code; <see cref="ExitCodes.LockLost"/> when it ran without the lock.</returns>
+    /// <returns>Its exit code; <see cref="ExitCodes.LockLost"/> if the lock was lost before it ended.</returns>
     internal static async Task<int> RunAsync(CommandContext context, Hold hold, HoldOptionsOf options)
     {
         var command = options.Command(context.Parsed);

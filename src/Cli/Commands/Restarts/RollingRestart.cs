@@ -5,8 +5,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// One run of <c>raftctl rolling-restart</c>. For each node in turn, it checks that the cluster can spare it, drains
-/// it, restarts it, waits until it has caught up, and undrains it.
+/// One run of <c>raftctl rolling-restart</c>. For each node in turn, it checks that the cluster can spare it, drains it
+/// (keeps it from leading), restarts it, waits until it has caught up, and undrains it.
 /// </summary>
 /// <param name="context">The command.</param>
 /// <param name="client">The cluster.</param>

@@ -8,8 +8,9 @@ namespace RaftCluster.Cli;
 /// <c>unshare</c>, <c>join</c> and <c>home</c>. A table's definition lists its sites, so sharing is a change of that.
 /// </summary>
 /// <remarks>
-/// A column's merge rule (sum, set or map) applies in a shared table only with the conflict rule <c>merge</c>. Sharing
-/// under another rule, and unsharing, remove the merge rules, and the commands warn of that.
+/// With the conflict rule <c>home</c>, only one site, its home, writes each row. A column's merge rule (sum, set or
+/// map) applies in a shared table only with the conflict rule <c>merge</c>. Sharing under another rule, and unsharing,
+/// remove the merge rules, and the commands warn of that.
 /// </remarks>
 internal static class ShareCommand
 {

@@ -143,8 +143,9 @@ internal static class SiteAddCommand
     }
 
     /// <summary>
-    /// Names the tables that a returning site still shares with a site which has removed it and taken it out of them,
-    /// as <c>site remove --lost</c> does. The new link carries none of their rows.
+    /// Finds the tables that the new link will not replicate although one side expects it. For example, eu has removed
+    /// us with <c>site remove --lost</c>, which took us out of eu's tables. Now us returns, and still lists those
+    /// tables as shared with eu. Here <paramref name="site"/> is eu, and <paramref name="client"/> is its client.
     /// </summary>
     /// <returns>The warning; null for none.</returns>
     private static async Task<string?> FindLeftTablesAsync(

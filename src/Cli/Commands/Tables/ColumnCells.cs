@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 /// <summary>Splits the rows of a table into a cell for each column, for a terminal.</summary>
 internal static class ColumnCells
 {
-    /// <summary>A cell that is narrower than this, and has to wrap, can't be read.</summary>
+    /// <summary>Long cells wrap, but a column narrower than this would be unreadable.</summary>
     private const int MinWidth = 12;
 
     /// <summary>Whether a table has columns; false if the node can't tell at once, or the token may not ask.</summary>
@@ -31,7 +31,7 @@ internal static class ColumnCells
         }
     }
 
-    /// <summary>The cells of a row, by the names of their columns. Null is an empty cell.</summary>
+    /// <summary>The cells of a row, by the names of their columns. A JSON null gives an empty cell.</summary>
     internal static OrderedDictionary<string, (string Text, bool IsNumber)> Of(Row row, int maxLength)
     {
         var cells = new OrderedDictionary<string, (string Text, bool IsNumber)>(StringComparer.Ordinal);
@@ -61,6 +61,7 @@ internal static class ColumnCells
                 return at;
             }
 
+            // The gap between two columns.
             width -= 2;
         }
 

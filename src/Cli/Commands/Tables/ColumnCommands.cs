@@ -32,6 +32,10 @@ internal static class ColumnCommands
             static tables => tables.DropColumnAsync
         );
 
+    /// <summary>
+    /// Gives a command its arguments and its action. <paramref name="change"/> selects the client's method that the
+    /// action calls.
+    /// </summary>
     private static Command Complete<T>(
         Terminal terminal,
         GlobalOptions globals,

@@ -2,9 +2,13 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Names the columns that a new definition omits, and lets a person stop it.</summary>
+/// <summary>
+/// Warns before a table's definition is replaced by one that omits some of its columns, because that drops their
+/// values. On a terminal it also asks for confirmation.
+/// </summary>
 internal static class DroppedColumns
 {
+    /// <summary>Whether a person at a terminal runs the command, and so can answer a question.</summary>
     internal static bool CanAsk(CommandContext context) =>
         context.Terminal is { IsTyped: true, IsInteractive: true, IsInScript: false } && !context.Json;
 

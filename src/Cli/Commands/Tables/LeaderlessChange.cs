@@ -5,7 +5,9 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The value of <c>--leaderless</c>, such as <c>w=1,r=1,sloppy</c>: a change to a table's leaderless settings.
+/// The value of <c>--leaderless</c>, such as <c>w=1,r=1,sloppy</c>: a change to the settings of a table without a
+/// leader. <c>n</c> is its number of replicas, and <c>w</c> and <c>r</c> are how many of them a write and a read need.
+/// With <c>sloppy</c>, fewer suffice while the others are unreachable.
 /// </summary>
 internal sealed class LeaderlessChange
 {

@@ -2,11 +2,13 @@ using System.Buffers;
 
 namespace RaftCluster.Cli;
 
-/// <summary>A cell's text, in both directions. An empty cell is null, and <c>""</c> is empty text.</summary>
-/// <remarks>The console writes the same form, in csv.js.</remarks>
+/// <summary>
+/// Quotes a CSV cell for an export, and unquotes it for an import. An empty cell is null, and <c>""</c> is empty text.
+/// </summary>
+/// <remarks>The web console writes the same form, in csv.js.</remarks>
 internal static class CsvCell
 {
-    // A spreadsheet splits at the separator of its language, which may be another than ours.
+    // Quote every usual separator, because a spreadsheet splits at that of its own locale, which may not be the comma.
     private static readonly SearchValues<char> _needQuotes = SearchValues.Create(",;\t|\"\r\n");
 
     /// <summary>The heading of the keys: <c>key</c>, with underscores before it while a column has that name.</summary>
@@ -25,6 +27,7 @@ internal static class CsvCell
     internal static string? Read(string raw, char separator)
     {
         var text = raw;
+        // A quoted cell is valid only if each quote inside it is doubled.
         if (raw.AsSpan().Trim(' ') is ['"', .. var inner, '"'] && inner.Count('"') == 2 * inner.Count("\"\""))
         {
             text = inner.ToString().Replace("\"\"", "\"", StringComparison.Ordinal);
@@ -41,8 +44,8 @@ internal static class CsvCell
             : text;
     }
 
-    // An apostrophe keeps a spreadsheet from running the text. Text that has one there already gets another, so that
-    // reading can always take one away.
+    // Whether a spreadsheet would run the text as a formula. Write puts an apostrophe before such text, which prevents
+    // that. Text such as '=1 gets a second apostrophe, so that Read can always remove one.
     private static bool IsFormula(string text) =>
         text.AsSpan().TrimStart("' ") is ['=' or '+' or '-' or '@' or '\t' or '\r' or '\n', ..];
 }

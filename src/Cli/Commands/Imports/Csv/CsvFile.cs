@@ -9,12 +9,14 @@ namespace RaftCluster.Cli;
 internal readonly record struct CsvRecord(long Line, string?[] Cells, string? Error = null);
 
 /// <summary>
-/// A CSV file's headings and records. The heading of the keys tells the header from a title above it, and the header
-/// tells the separator.
+/// Splits a CSV file into headings and records. The file may have title lines above its header, and any of four
+/// separators. So this tries each of the first lines with each separator, and takes as the header the first one that
+/// has the heading of the key column.
 /// </summary>
 /// <remarks>
-/// The parser gets each byte as one character. So a cell that is not UTF-8 can be named by its line, where a decoder
-/// would replace its bytes, or fail a buffer ahead.
+/// The parser (the library Sep) reads the file as Latin-1, so that each byte is one character, and each cell is then
+/// decoded as UTF-8. That way an error names the line with the invalid bytes. A UTF-8 decoder in front of the parser
+/// would replace them silently, or fail while it reads ahead.
 /// </remarks>
 internal sealed class CsvFile
 {
@@ -34,6 +36,7 @@ internal sealed class CsvFile
     /// <summary>The names of the columns. Spreadsheets also save columns without one.</summary>
     internal string[] Headings { get; }
 
+    /// <summary>The index of the key column in <see cref="Headings"/>.</summary>
     internal int KeyAt { get; }
 
     /// <summary>Whether the header has a space after a separator, so that spaces around cells are layout.</summary>
@@ -53,7 +56,7 @@ internal sealed class CsvFile
             let named = headings.Count(static heading => heading.Length > 0)
             select (Line: line.Index + 1, line.Item, separator, headings, named, KeyAt: IndexOf(headings, key))
         ).ToList();
-        // A title may be the key's word alone, so a line with several names comes first.
+        // A title line may consist of the key's heading alone, so prefer a line with several headings.
         var found = candidates.Where(static each => each.KeyAt >= 0).OrderBy(static each => each.named < 2).ToList();
         if (found is not [var header, ..])
         {
@@ -70,6 +73,7 @@ internal sealed class CsvFile
             throw new InvalidDataException($"the header on line {header.Line} has {Show(name)} twice");
         }
 
+        // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
         var rest = new PrefixedStream(first.AsMemory(header.Item.At..count), text);
         return new CsvFile(rest, header.Line, header.separator, header.headings, header.KeyAt)
         {
@@ -154,6 +158,7 @@ internal sealed class CsvFile
         return new CsvRecord(line, cells, error);
     }
 
+    /// <summary>Decodes a cell, whose characters are the file's bytes, as UTF-8; null if it is invalid.</summary>
     private static string? Decode(ReadOnlySpan<char> octets)
     {
         if (Ascii.IsValid(octets))

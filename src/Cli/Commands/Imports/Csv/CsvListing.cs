@@ -51,7 +51,8 @@ internal static class CsvListing
         {
             JsonValueKind.Null => "",
             JsonValueKind.Number => value.GetRawText(),
-            // In a column of any type, text that looks like JSON keeps the quotes of JSON.
+            // Text is written as it is, except in a column of the type "any" if it looks like JSON, as "12" does. It
+            // then keeps its JSON quotes, so that an import reads it as text again.
             JsonValueKind.String
                 when value.GetString() is { } text
                     && (column.Type is ColumnType.Text || CsvValues.KindOf(text) is JsonTokenType.None) =>

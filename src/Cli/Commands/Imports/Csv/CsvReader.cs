@@ -7,11 +7,17 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options of an import that only CSV has. A null key is the one that an export has.</summary>
+/// <summary>
+/// The options of an import that only CSV has: <c>--key</c>, <c>--create</c>, <c>--decimal</c> and <c>--replace</c>. A
+/// null key means the heading that raftctl's own export gives the key column.
+/// </summary>
 internal sealed record CsvOptions(string? Key, bool Creates, DecimalMark? Mark, bool Replaces);
 
 /// <summary>Reads a CSV file as the rows of a table, with the types of its columns.</summary>
-/// <remarks>If the file lacks columns, <c>mayLoseValues</c> says whether that is a reason to refuse it.</remarks>
+/// <remarks>
+/// An import replaces whole rows. So if the file lacks some of the table's columns, it is refused when
+/// <c>mayLoseValues</c> says that existing rows could lose their values there.
+/// </remarks>
 internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions options, Func<Task<bool>> mayLoseValues)
     : IImportReader
 {
@@ -22,7 +28,10 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
 
     public bool HasMore => false;
 
-    /// <summary>Reads a whole file, and returns the narrowest columns that all of its rows fit.</summary>
+    /// <summary>
+    /// For <c>--create</c>: reads a whole file, and returns a definition with the narrowest column types that all of
+    /// its rows fit. A column whose cells suggest different types is text, and one with an empty cell is nullable.
+    /// </summary>
     internal static async Task<TableDefinition> ProposeAsync(
         Stream text,
         CsvOptions options,
@@ -67,7 +76,7 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
         var columns = table.Columns ?? [new Column(WholeRow, ColumnType.Object)];
         string[] names = [.. columns.Select(static column => column.Name)];
         var file = await CsvFile.OpenAsync(text, options.Key ?? CsvCell.KeyHeading(names), cancellation);
-        var places = PlacesOf(file, [.. columns], names);
+        var places = MatchColumns(file, [.. columns], names);
         if (places.Count < names.Length && await mayLoseValues())
         {
             var lacking = string.Join(", ", names.Except(places.Select(static place => place.Column.Name)));
@@ -105,13 +114,16 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
         }
     }
 
-    /// <summary>Gives each heading its column. The key's heading needs none.</summary>
-    private List<(int At, Column Column)> PlacesOf(CsvFile file, Column[] columns, string[] names)
+    /// <summary>
+    /// Matches the file's headings with the table's columns, and returns each column with its index in a record. It
+    /// throws for an unknown heading other than the key's, and for a missing column that needs a value.
+    /// </summary>
+    private List<(int At, Column Column)> MatchColumns(CsvFile file, Column[] columns, string[] names)
     {
         var places = new List<(int At, Column Column)>();
         foreach (var (at, heading) in file.Headings.Index().Where(static each => each.Item.Length > 0))
         {
-            // A column's exact heading has the first right to it.
+            // Names also match in another case. If several headings match one column, the exact one gets it.
             var index = CsvFile.IndexOf(names, heading);
             if (index >= 0 && CsvFile.IndexOf(file.Headings, names[index]) == at)
             {

@@ -13,7 +13,11 @@ internal enum DecimalMark
     Comma,
 }
 
-/// <summary>Converts cells to the values of columns. It refuses what can be read in two ways.</summary>
+/// <summary>
+/// Converts CSV cells to the JSON values of a table's columns, and proposes column types for a new table. It rejects an
+/// ambiguous number such as <c>1,234</c>, unless the user has named the decimal mark (<c>--decimal</c>). The file's
+/// separator is a hint at its locale.
+/// </summary>
 internal sealed partial class CsvValues(char separator, DecimalMark? mark)
 {
     /// <summary>Writes a cell as a member of its row. Returns what is wrong with it, or null.</summary>
@@ -74,8 +78,9 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
             _ when bool.TryParse(cell, out _) => ColumnType.Boolean,
             ['{', ..] when KindOf(cell) is JsonTokenType.StartObject => ColumnType.Object,
             ['[', ..] when KindOf(cell) is JsonTokenType.StartArray => ColumnType.Array,
-            // The check of the file then asks for the mark, which is better than a column of text.
-            _ when mark is null && OtherNumber().IsMatch(cell) => ColumnType.Number,
+            // The cell is a number with one of the two decimal marks. Propose a number, so that the validation of the
+            // file asks for --decimal, instead of silently making a column of text.
+            _ when mark is null && PointOrCommaNumber().IsMatch(cell) => ColumnType.Number,
             _ => ColumnType.Text,
         };
         return type is ColumnType.Text && TimeOf(cell) is not null ? Column.Time(name) : new Column(name, type);
@@ -84,7 +89,7 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
     /// <summary>The first token of text that is one JSON value; otherwise <see cref="JsonTokenType.None"/>.</summary>
     internal static JsonTokenType KindOf(string text)
     {
-        // Most text ends here, which spares it an exception.
+        // Most text can't be JSON by its first character, which saves the cost of an exception.
         if (
             text.AsSpan().Trim()
             is not (['{' or '[' or '"' or '-' or (>= '0' and <= '9'), ..] or "true" or "false" or "null")
@@ -110,15 +115,17 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
     private string WhyNoNumber(string cell) =>
         mark switch
         {
-            null when OtherNumber().IsMatch(cell) =>
+            null when PointOrCommaNumber().IsMatch(cell) =>
                 "can be read in two ways: say --decimal comma or --decimal point. Thousands must not be separated",
             DecimalMark.Comma => "is no number such as 1234,5",
             _ => "is no number such as 1234.5",
         };
 
+    /// <summary>Converts a cell to a JSON number; null if it is none, or is ambiguous.</summary>
     private string? NumberOf(string text)
     {
-        // Where semicolons separate cells, points often separate thousands.
+        // With a decimal comma, a point is never valid. Without --decimal, 1.234 is ambiguous in a file with
+        // semicolons, because such locales often separate thousands with points.
         if (
             mark is DecimalMark.Comma
                 ? text.Contains('.')
@@ -145,15 +152,21 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
 
     private static string? TimeOf(string text) => TimeText.Convert(text, out var time) is null ? $"\"{time}\"" : null;
 
+    /// <summary>Matches a valid JSON number whose exponent is at most 400.</summary>
     [GeneratedRegex(@"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?0*([0-3]?[0-9]{1,2}|400))?\z")]
     private static partial Regex JsonNumber();
 
+    /// <summary>
+    /// Matches a number that JSON does not allow, such as <c>+5</c>, <c>007</c> or <c>.5</c>. The groups are the minus
+    /// sign, the whole part without leading zeros, and the fraction.
+    /// </summary>
     [GeneratedRegex(@"^(?:\+|(-))?(?=\.?[0-9])(?>0*)([0-9]*)(\.[0-9]+)?\z")]
     private static partial Regex LooseNumber();
 
+    /// <summary>Matches a number such as <c>1.234</c>, whose point may separate thousands.</summary>
     [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}\.[0-9]{3}\z")]
     private static partial Regex Thousands();
 
     [GeneratedRegex(@"^-?(0|[1-9][0-9]*)[.,][0-9]+\z")]
-    private static partial Regex OtherNumber();
+    private static partial Regex PointOrCommaNumber();
 }

@@ -74,7 +74,7 @@ internal sealed class EtcdImport
         _transfer = new EtcdTransfer(plan, source, target, _leases, _writer);
         _progress = new ProgressLine(context.Terminal);
 
-        // Roles name etcd's keys, so they fit only a copy of all of them.
+        // Roles grant rights on etcd's keys, so users and roles are copied only if all keys are, under the same names.
         _users = plan is { Prefix: "", To: null }
             ? new EtcdUsers(source, target, context.Terminal.Error.WriteLine)
             : null;
@@ -280,7 +280,7 @@ internal sealed class EtcdImport
         }
     }
 
-    /// <summary>Ends the pass if the target's rows may differ from what it wrote.</summary>
+    /// <summary>Ends the pass if the target's rows may differ from what the import has written.</summary>
     private void ThrowIfOutOfSync(long startedAt, long lostLeasesAtStart)
     {
         if (_leases.Lost != lostLeasesAtStart)

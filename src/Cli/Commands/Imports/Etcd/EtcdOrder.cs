@@ -12,7 +12,7 @@ namespace RaftCluster.Cli;
 /// a. If an interrupted import has left only a in the target, the second step is missing, so the last two are written.
 /// </remarks>
 /// <param name="values">Buffers the values.</param>
-/// <param name="upTo">The revision of etcd after which a watch brings the changes.</param>
+/// <param name="upTo">The etcd revision at which the copy began. A watch delivers the later changes.</param>
 internal sealed class EtcdOrder(EtcdValues values, long upTo)
 {
     /// <summary>The target revision of a step that the target does not have yet.</summary>
@@ -55,8 +55,8 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     }
 
     /// <summary>
-    /// Returns the changes to write, and their number. Writes can only be appended to the target's order, so they are
-    /// all steps from the first etcd revision that is missing or out of order there.
+    /// Returns the changes to write, and their number. A new write always comes last in the target's order. So once one
+    /// step is missing or out of order there, it and all later steps must be written.
     /// </summary>
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {
