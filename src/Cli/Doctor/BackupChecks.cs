@@ -1,6 +1,9 @@
 namespace RaftCluster.Cli;
 
-/// <summary>The doctor's checks of scheduled backups.</summary>
+/// <summary>
+/// The doctor's checks of scheduled backups. A node may also archive: it adds new revisions to its backups
+/// continuously, which does not cover the tables without a leader.
+/// </summary>
 internal static class BackupChecks
 {
     /// <summary>Checks the backups of one node.</summary>
@@ -64,6 +67,9 @@ internal static class BackupChecks
         }
     }
 
+    /// <summary>
+    /// Notes what working backups still can't do: archive the tables without a leader, or remove old files.
+    /// </summary>
     private static IEnumerable<Finding> Limits(ExaminedNode node)
     {
         if (node.View.Status?.Backup is not { } backup)

@@ -3,7 +3,11 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The doctor's checks of a node's replicas of tables without a leader.</summary>
+/// <summary>
+/// The doctor's checks of a node's replicas of tables without a leader. A replica is incomplete if it may have lost
+/// rows, until the other nodes have filled it. Hints are rows whose writes another node has missed. A placed table
+/// stores each partition on only some members, its owners.
+/// </summary>
 internal static class ReplicaChecks
 {
     private const string Check = "copies";

@@ -137,7 +137,10 @@ internal static class SiteChecks
         }
     }
 
-    /// <summary>An end that was requested in so many words is only a note, so that it changes no exit code.</summary>
+    /// <summary>
+    /// Reports a table that is no longer shared. That is a warning if a definition has only omitted the sites
+    /// (<c>Implied</c>), which may be an accident. An explicit end is a note, which does not change the exit code.
+    /// </summary>
     private static Finding OfEndedSharing(UnsharedTable ended)
     {
         var what = FormattableString.Invariant($"the sharing of {ended.Table} ended at {ended.At:u}");

@@ -5,10 +5,13 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Completes the names of tables, columns and indexes, by asking the cluster.</summary>
+/// <summary>
+/// Completes the names of tables, columns and indexes when the user presses Tab in a shell. It asks the cluster for
+/// them.
+/// </summary>
 internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
 {
-    // A person waits at the prompt.
+    // The user is waiting at the prompt, so read from any node, and give up quickly.
     private static readonly ReadOptions _brief = new()
     {
         Consistency = Consistency.Local,
@@ -17,6 +20,7 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
 
     private delegate Task<IEnumerable<string>> Names(RaftClusterClient client, string table);
 
+    /// <summary>Adds completions to the arguments and options of all commands below this one.</summary>
     internal void Extend(Command parent)
     {
         foreach (var command in parent.Subcommands)
@@ -38,6 +42,10 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
         }
     }
 
+    /// <summary>
+    /// Chooses the lookup for an argument or option, by its name and those of its command and that command's parent;
+    /// null if it gets no completions.
+    /// </summary>
     private static Names? NamesOf(string group, string command, string symbol) =>
         (group, command, symbol) switch
         {
@@ -48,7 +56,11 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
             _ => null,
         };
 
-    /// <summary>The argument at the cursor. The parser asks all arguments of a command for their words.</summary>
+    /// <summary>
+    /// The argument that the cursor is at; null for an option. The parser asks every argument of a command for
+    /// completions, so each must check this. It is the first argument that has no value yet, has the word that is being
+    /// typed, or takes several values.
+    /// </summary>
     private static Argument? ArgumentAt(CompletionContext at) =>
         at.WordToComplete.StartsWith('-')
             ? null
@@ -73,7 +85,7 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
 
             using var client = new RaftClusterClient(globals.ClientOptions(parsed, terminal, nodes));
             var found = BlockingCalls.Run(() => names(client, table?.Tokens is [var name] ? name.Value : "kv"));
-            // A shell expands what it is given, so it gets only plain words.
+            // The shell would expand special characters in a completion, so offer only plain words.
             return found
                 .Where(static word =>
                     word.All(static letter => char.IsLetterOrDigit(letter) || letter is '_' or '.' or '-' or ':')

@@ -65,7 +65,8 @@ internal static class ParseErrors
                 var meantFor = IsBeforeCommandName(parsed, unknown)
                     ? (CommandResult)parsed.CommandResult.Parent!
                     : parsed.CommandResult;
-                // A mistyped option that was taken for an argument has left its own value over.
+                // In 'put --tll 5s key', the parser takes the mistyped option for an argument, and reports the word
+                // that is left over. Name the option instead.
                 yield return Unknown(meantFor, OptionLikeArguments(parsed).FirstOrDefault().Word ?? unknown);
             }
         }

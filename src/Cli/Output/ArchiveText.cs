@@ -29,7 +29,10 @@ internal static class ArchiveText
             : $"has been waiting for its first backup for {lag}";
     }
 
-    /// <summary>What the lag leaves out, as the end of a sentence; null if it covers all tables.</summary>
+    /// <summary>
+    /// For an archive with tables without a leader: how old their rows in it are, as the end of a sentence. Only
+    /// backups include those tables, so <see cref="Lag"/> does not apply to them. Null if there are none.
+    /// </summary>
     internal static string? LeaderlessAge(BackupStatus backup) =>
         backup is { ArchiveLagSeconds: not null, LeaderlessTables: > 0, At: { } at }
             ? $"has the tables without a leader only as they were at {at:u}"

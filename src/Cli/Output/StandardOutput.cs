@@ -139,7 +139,9 @@ internal enum OutputLossPolicy
     /// <summary>Ignore both, because there is nowhere left to report them.</summary>
     Ignored,
 
-    /// <summary>Report a full disk. A reader that has gone is not an error.</summary>
+    /// <summary>
+    /// Report a full disk. A reader that has gone is not an error, and only sets <see cref="StandardOutput.IsUnread"/>.
+    /// </summary>
     Told,
 
     /// <summary>Report both, because the output is useless unless it is complete.</summary>

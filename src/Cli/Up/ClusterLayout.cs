@@ -17,7 +17,7 @@ internal sealed record NodeLayout(string Id, Uri Http, string Peer, string Data)
 /// <summary>The layout options from the command line; null where not specified.</summary>
 internal sealed record LayoutOptions(string Folder, int? Nodes, int? HttpPort, int? PeerPort)
 {
-    /// <summary>The cluster's name among sites; it is kept in the cluster, not in the folder's layout.</summary>
+    /// <summary>The cluster's site name (<c>--site</c>). The cluster stores it, and the layout file does not.</summary>
     internal string? Site { get; init; }
 }
 
@@ -27,7 +27,9 @@ internal sealed record LayoutOptions(string Folder, int? Nodes, int? HttpPort, i
 /// </summary>
 internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArray<NodeLayout> Nodes)
 {
-    /// <summary>The cluster's name among sites; null to leave it as it is.</summary>
+    /// <summary>
+    /// The cluster's site name, by which clusters that share tables with it know it; null keeps the current one.
+    /// </summary>
     internal string? Site { get; private init; }
 
     internal const int DefaultNodes = 3;

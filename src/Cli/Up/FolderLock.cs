@@ -32,7 +32,7 @@ internal sealed class FolderLock : IDisposable
         }
         catch (IOException) when (File.Exists(path))
         {
-            // The file is there but can't be opened, so another process has it open without sharing.
+            // The file is there but can't be opened, so another process has it open exclusively.
             throw new UpRejectedException($"{folder} is in use by another 'raftctl up'.");
         }
         catch (Exception unwritable) when (unwritable is IOException or UnauthorizedAccessException)

@@ -5,7 +5,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>The options of <c>up</c> that a browser app needs. The nodes get them under the same names.</summary>
+/// <summary>
+/// The options of <c>raftctl up</c> for developing a browser app against the local cluster: tokens, allowed origins,
+/// and the hosts of identity providers. They are passed on to the nodes under the same names.
+/// </summary>
 internal sealed class LocalAccess
 {
     private readonly Option<string?> _tokenFile = new("--admin-token-file")

@@ -17,7 +17,8 @@ internal static class NodeTable
             .AddColumn("http")
             .AddNumbers("uptime");
 
-        // The highest values of any node. A node's lag is the number of entries that it has to apply to reach commit.
+        // The highest commit index and term of any node. A node's lag is how many entries it has yet to apply to reach
+        // that index.
         var commit = nodes.Select(node => node.Status?.CommitIndex ?? 0).DefaultIfEmpty().Max();
         var term = nodes.Select(node => node.Status?.Term ?? 0).DefaultIfEmpty().Max();
         foreach (var nodeLayout in layout.Nodes)

@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>What a node's exit code means. The codes are the node's own contract.</summary>
+/// <summary>
+/// Interprets the exit code of a node process for <c>raftctl up</c>. The constants repeat the exit codes of
+/// <c>raftcluster-node</c>.
+/// </summary>
 internal static class ProcessEnd
 {
     private const int Usage = 2;
@@ -17,7 +20,7 @@ internal static class ProcessEnd
     internal static string Describe(int exitCode, string? exitMessage) =>
         (exitCode, exitMessage) switch
         {
-            // A process that a signal ended had no chance to say why.
+            // A process that a signal has killed exits with 128 plus the signal's number, and had no chance to say why.
             (137, _) => "killed (SIGKILL)",
             (> 128 and < 160, _) => string.Create(CultureInfo.InvariantCulture, $"ended by signal {exitCode - 128}"),
             (0, _) => "stopped by itself",

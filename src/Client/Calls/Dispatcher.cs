@@ -384,7 +384,8 @@ internal sealed class Dispatcher(
             (call.Tracker ?? session).Observe(
                 isEchoed ? null : response.Headers.Session,
                 response.Headers.Revision,
-                advances: call.AdvancesSession && isResult, rejects: SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
+                advances: call.AdvancesSession && isResult,
+                rejects: SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
             _selector.LearnLeader(

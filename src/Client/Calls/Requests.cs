@@ -35,7 +35,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         var isSessionRead = consistency is Consistency.Session;
         // A session read always sends its token. Another read sends one only to wait for changes from other sites.
         var waitsForSites = consistency is not Consistency.Local && read.Revision is null;
-        var token = isSessionRead ? (read.Session?.Tracker ?? session).Token
+        var token = isSessionRead
+            ? (read.Session?.Tracker ?? session).Token
             : (waitsForSites ? TokenOfOtherSites(read.Session, target) : null);
         return new Call(HttpMethod.Get, target)
         {

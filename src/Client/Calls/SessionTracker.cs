@@ -28,8 +28,8 @@ internal sealed class SessionTracker
     private const int HistoryLength = 12;
 
     /// <summary>
-    /// The length of that prefix together with the marker that follows it: a random number that tells two clusters with
-    /// the same id apart. Only the tokens of a node without any revision may lack the marker.
+    /// The length of that prefix together with the marker that follows it: a number that each new cluster chooses at
+    /// random, so that two with the same id differ. Only a node without any revision may not know it yet.
     /// </summary>
     private const int MarkedHistoryLength = 17;
 
@@ -51,7 +51,10 @@ internal sealed class SessionTracker
         get => _current?.Token;
         // The revision of a token from another client is unknown.
         set =>
-            (_current, _wasSetByCaller) = (value is null ? null : new TokenState(value, Revision: null), value is not null);
+            (_current, _wasSetByCaller) = (
+                value is null ? null : new TokenState(value, Revision: null),
+                value is not null
+            );
     }
 
     /// <summary>

@@ -143,7 +143,7 @@ public sealed class SiteCatalog
 
     /// <summary>
     /// Confirms that a table should be merged with the other sites' table of the same name. A link waits for this
-    /// decision if the two may be different tables, as after one site has stopped sharing it.
+    /// decision if the merge could bring deleted rows back, as after one site has stopped sharing the table.
     /// </summary>
     /// <remarks>Rows from an earlier sharing then merge, also those that another site has deleted since.</remarks>
     /// <param name="table">The table.</param>

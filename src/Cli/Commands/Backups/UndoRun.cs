@@ -22,10 +22,12 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Im
 
     private readonly List<string> _shownKeys = [];
     private readonly List<string> _notes = [];
+
     // The rows that a unique index has rejected, for WriteCollisionsAsync.
     private readonly ConcurrentQueue<ImportedRow> _collisions = new();
     private string? _firstRejection;
     private long _rejected;
+
     // The counts for the report. An earlier row is now missing, changed or unchanged, or is left out as leased.
     private long _missing;
     private long _changed;

@@ -143,9 +143,9 @@ internal static class SiteAddCommand
     }
 
     /// <summary>
-    /// Finds the tables that the new link will not replicate although one side expects it. For example, eu has removed
-    /// us with <c>site remove --lost</c>, which took us out of eu's tables. Now us returns, and still lists those
-    /// tables as shared with eu. Here <paramref name="site"/> is eu, and <paramref name="client"/> is its client.
+    /// Finds the tables that the new link will not replicate although one side expects it. For example, site A has run
+    /// <c>site remove --lost</c> for B, which took B out of A's tables. Now B returns, and still lists those tables as
+    /// shared with A. Here <paramref name="site"/> is A, and <paramref name="client"/> is A's client.
     /// </summary>
     /// <returns>The warning; null for none.</returns>
     private static async Task<string?> FindLeftTablesAsync(

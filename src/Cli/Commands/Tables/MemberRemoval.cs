@@ -3,7 +3,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Removes a member, and waits while its partitions of placed tables move to the others.</summary>
+/// <summary>
+/// <c>raftctl member remove</c>: removes a member, and waits while its data moves to the others. That applies to placed
+/// tables, whose partitions are each stored on only some members.
+/// </summary>
 /// <remarks>
 /// A removal has three stages: the leader sets the member's weight to 0, its partitions move, and it hands off its last
 /// rows. Only then does the request succeed. That can take longer than a call's timeout, so this repeats the request,

@@ -6,7 +6,9 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl table placement</c> and <c>holders</c>, and <c>raftctl placement</c>: where placed rows are.
+/// The commands for placed tables, whose partitions are each stored on only some members.
+/// <c>raftctl table placement</c> and <c>table holders</c> show where the rows are, and <c>raftctl placement</c> pauses
+/// and resumes the moves of partitions between members.
 /// </summary>
 internal static class PlacementCommand
 {

@@ -170,8 +170,9 @@ internal static class ReplicasCommand
     }
 
     /// <summary>
-    /// Whether the responding replicas differ in a property. Replicas of a placed table, which alone report hinted rows
-    /// (<c>Strays</c>), always do and are ignored.
+    /// Whether the responding replicas differ in a property. The replicas of a placed table are ignored, because each
+    /// member stores other partitions. They are recognized by <c>Strays</c>, the number of rows that a member holds for
+    /// other members, which only they report.
     /// </summary>
     private static bool Differ<T>(IReadOnlyList<TableCopy> replicas, Func<TableCopy, T> part) =>
         replicas.Where(static replica => replica is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;

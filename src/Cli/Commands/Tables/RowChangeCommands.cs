@@ -113,7 +113,8 @@ internal static class RowChangeCommands
 
     /// <summary>
     /// Adds the arguments, options and action that all these commands share. A null <paramref name="change"/> only
-    /// resets the row's expiry. <paramref name="withLeader"/> does the same in a table with a leader.
+    /// resets the row's expiry. A <see cref="RowChange"/> works only in a table without a leader, so
+    /// <paramref name="withLeader"/> is the fallback that has the same effect in any other table.
     /// </summary>
     private static Command Complete(
         Terminal terminal,
@@ -161,7 +162,8 @@ internal static class RowChangeCommands
                             && options is { TimeToLive: null, W: null, Sloppy: null }
                         )
                     {
-                        // The definition is read only now, so that a table without a leader never needs one.
+                        // The table may have rejected the change because it has a leader. Its definition is read only
+                        // now, so that a change to a table without a leader needs no extra request.
                         var local = new ReadOptions { Consistency = Consistency.Local };
                         if (
                             await client.Tables.GetAsync(rows.Name, local, context.Cancellation) is

@@ -167,8 +167,9 @@ internal sealed class TableCreateCommand
                 );
             }
 
-            // A node keeps omitted sites if anything else changes. A user who has edited the output of 'table get' and
-            // passes its revision has removed them on purpose, so send an empty list.
+            // A node keeps a table shared if a definition omits its sites and changes anything else. But a user who has
+            // edited the output of 'table get' and passes its revision has removed them on purpose. So send an empty
+            // list, which stops the sharing.
             if (await RemovesSitesAsync(client, table, json, options.When, context.Cancellation))
             {
                 var unshared = JsonNode.Parse(json)!.AsObject();
@@ -202,7 +203,10 @@ internal sealed class TableCreateCommand
         return await InputValue.ReadObjectAsync(context.Terminal, source, "the definition", context.Cancellation);
     }
 
-    /// <summary>Whether a definition was read at the revision of <c>--if-match</c>, and has lost its sites.</summary>
+    /// <summary>
+    /// Whether the user has removed the sites of a shared table: the definition has none, and is output of
+    /// <c>table get</c> with the revision that <c>--if-match</c> names.
+    /// </summary>
     private static async Task<bool> RemovesSitesAsync(
         RaftClusterClient client,
         string table,
