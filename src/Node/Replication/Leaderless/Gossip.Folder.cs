@@ -3,16 +3,15 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class holds the gossip state that replicas exchange: the members, and the generation, a counter that each sweep
-/// of tombstones raises. This part stores that state in the replica's folder, and loads it after a start.
+/// The class holds the gossip state that replicas exchange: the members, and the progress of the sweeps that remove
+/// tombstones. This part stores that state in the replica's folder, and loads it after a start.
 /// <para>
 /// The state is stored with the id of the cluster's history. Each recovery or restore of the cluster starts a new
 /// history, and <c>nodes.HistoryId</c> is the current id. So <see cref="LoadStored"/> finds one of three cases:
 /// </para>
 /// <list type="bullet">
 /// <item>The folder is new. The state starts with the members from the Raft log.</item>
-/// <item>The folder is of the current history, and its state is used. But it may be an old copy, as from a disk
-/// snapshot. Only another replica's frame (message) can reveal that: see <see cref="HasMissedDeletes"/>.</item>
+/// <item>The folder is of the current history, and its state is used.</item>
 /// <item>The folder is of a former history. Its state is held back until <see cref="Adopt"/>.</item>
 /// </list>
 /// In Gossip.cs, <c>_current</c> holds the state and its encoding as one immutable <c>Snapshot</c>. <c>Newest()</c>
@@ -23,9 +22,6 @@ internal sealed partial class Gossip
     // What this process has last stored in the folder: the state, and the id of the cluster's history.
     private volatile Snapshot? _persisted;
     private ulong _persistedHistory;
-
-    /// <summary>Whether this process has received another replica's gossip state.</summary>
-    private volatile bool _hasReceivedFrame;
 
     // The values of ExistedBeforeStart and FormerHistory, which the first use of the state sets.
     private volatile bool _existedBeforeStart;
@@ -55,58 +51,40 @@ internal sealed partial class Gossip
     }
 
     /// <summary>
-    /// Whether the folder may have been rolled back unnoticed: it existed before this process, and no other replica's
-    /// frame has arrived since the start.
+    /// Makes sure that the folder's stored state has been read, which sets the fields that describe the folder.
     /// </summary>
-    public bool IsUnconfirmed => !_hasReceivedFrame && ExistedBeforeStart;
+    private void EnsureLoaded() => _ = Newest();
 
     /// <summary>
-    /// Whether another replica's state proves that this folder is an old copy from before a sweep. The folder may then
-    /// have rows that were deleted since, and would bring them back, because the sweep has removed their tombstones.
-    /// <c>FolderGuard</c> calls this before <see cref="Receive"/>, which overwrites the old generation.
+    /// Returns the state that the folder has stored. If it has none, or that of another history, the state starts with
+    /// the members from the log.
     /// </summary>
-    /// <remarks>
-    /// A sweep raises <c>MinGeneration</c> to 8 only after every member has stored generation 8. So if the received
-    /// minimum is 8 and this folder has generation 7, the folder was rolled back.
-    /// <para>
-    /// A new folder is behind too, but harmless: it starts in generation 0. If the node restarts before it has stored a
-    /// higher one, the generation alone would make that folder look old. So its contents are checked as well.
-    /// </para>
-    /// </remarks>
-    public bool HasMissedDeletes(GossipState received)
+    private GossipState LoadStored(ReplicaNodes loggedMembers)
     {
-#if CHAOS
-        if (
-            StateMachine.Mutant.Is(StateMachine.PlacementMutants.TrustOldFolder)
-            && local.Open().Tables.States.Values.All(state => state == Completeness.Incomplete)
-        )
+        if (FolderMetadata.Of(local.Open(), options.Node) is not { } metadata)
         {
-            return false;
-        }
-#endif
-        var generation = State.Generation;
-        if (received.MinGeneration <= generation)
-        {
-            return false;
+            return new GossipState(loggedMembers);
         }
 
-        // This process has created the folder, and it is still in its first generation.
-        var isCertainlyNew = !_existedBeforeStart && generation == 0;
-        return !isCertainlyNew && MayHaveOldRows(local.Open());
+        if (metadata.History != nodes.HistoryId)
+        {
+            _formerHistory = metadata;
+            return new GossipState(loggedMembers);
+        }
+
+        ContinueWithStoredFolder();
+        return metadata.GossipState;
     }
 
     /// <summary>
-    /// Tells an old folder from a new one by its contents. Either of two signs shows an old one:
-    /// <list type="bullet">
-    /// <item>It has a table that counts for reads (<c>Complete</c>). In a new folder, no table does until its rows have
-    /// been fetched from the other replicas.</item>
-    /// <item>It has rows, and has had contact with another replica. Before the first contact (<c>HasNeverMetPeer</c>),
-    /// its only rows are its own new writes, which no sweep can have deleted.</item>
-    /// </list>
+    /// Continues with a folder from an earlier process. The tables that it knows to be dropped are rejected at once,
+    /// because after a restart the log may not show a drop until there is a leader.
     /// </summary>
-    private static bool MayHaveOldRows(LocalReplica replica) =>
-        replica.Tables.States.ContainsValue(Completeness.Complete)
-        || (!replica.Identity.HasNeverMetPeer && HasAnyRow(replica));
+    private void ContinueWithStoredFolder()
+    {
+        _existedBeforeStart = true;
+        Array.ForEach(local.Open().DroppedTables, tables.RecordDropped);
+    }
 
     /// <summary>
     /// Starts to use the folder of <see cref="FormerHistory"/>, once <c>FolderGuard</c> has dropped the tables that the
@@ -170,6 +148,7 @@ internal sealed partial class Gossip
             await local
                 .Open()
                 .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded]);
+
             // Note the history and the folder's tables in a file outside the folder too. By that file, the node later
             // tells its own folder from one that was copied here.
             local.RecordHistory(history);
@@ -177,6 +156,7 @@ internal sealed partial class Gossip
             _persistedHistory = history;
         }
 
+        // A new folder notes its first contact with another replica, for the check in Gossip.Rollback.cs.
         if (IsFirstPeerContactStored(snapshot))
         {
             await local.Open().Identity.RecordPeerMetAsync();
@@ -184,59 +164,9 @@ internal sealed partial class Gossip
     }
 
     /// <summary>
-    /// Whether a new folder has received its first frame, and the state that includes it is on disk. Only then may the
-    /// contact be recorded. Otherwise a crash could leave a folder that has met a peer and is still in generation 0,
-    /// which <see cref="HasMissedDeletes"/> takes for a rollback.
-    /// </summary>
-    private bool IsFirstPeerContactStored(Snapshot stored) =>
-        _hasReceivedFrame && local.Open().Identity.HasNeverMetPeer && ReferenceEquals(stored, _current);
-
-    /// <summary>
     /// Completes when the folder has stored the id of its history. Requests wait for this before they write a row,
     /// because a folder without the id could not notice a later recovery, and would keep tables that the recovery lost.
     /// </summary>
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
-
-    /// <summary>
-    /// Whether the replica has any row. Empty bounds mean all keys, and the first row is returned whatever its size.
-    /// </summary>
-    private static bool HasAnyRow(LocalReplica replica) =>
-        replica.Read(from: [], to: [], max: 1, maxBytes: 1).Count > 0;
-
-    /// <summary>
-    /// Makes sure that the folder's stored state has been read, which sets the fields that describe the folder.
-    /// </summary>
-    private void EnsureLoaded() => _ = Newest();
-
-    /// <summary>
-    /// Returns the state that the folder has stored. If it has none, or that of another history, the state starts with
-    /// the members from the log.
-    /// </summary>
-    private GossipState LoadStored(ReplicaNodes loggedMembers)
-    {
-        if (FolderMetadata.Of(local.Open(), options.Node) is not { } metadata)
-        {
-            return new GossipState(loggedMembers);
-        }
-
-        if (metadata.History != nodes.HistoryId)
-        {
-            _formerHistory = metadata;
-            return new GossipState(loggedMembers);
-        }
-
-        ContinueWithStoredFolder();
-        return metadata.GossipState;
-    }
-
-    /// <summary>
-    /// Continues with a folder from an earlier process. The tables that it knows to be dropped are rejected at once,
-    /// because after a restart the log may not show a drop until there is a leader.
-    /// </summary>
-    private void ContinueWithStoredFolder()
-    {
-        _existedBeforeStart = true;
-        Array.ForEach(local.Open().DroppedTables, tables.RecordDropped);
-    }
 }

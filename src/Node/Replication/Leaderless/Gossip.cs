@@ -15,8 +15,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// does not know that yet. A writes to a majority of {A, B, C}, learns of D from B's response, and repeats the write
 /// with a majority of all four.
 /// <para>
-/// Sweeps count their rounds in generations, and replicas reject a record that was read before the minimum generation.
-/// <c>Gossip.Folder.cs</c> loads and stores the state.
+/// Each sweep raises a counter, the generation, and later makes that the minimum generation. Replicas reject a record
+/// that was read before the minimum. <c>Gossip.Folder.cs</c> loads and stores the state, and <c>Gossip.Rollback.cs</c>
+/// detects a folder whose generation is below the minimum, and which is therefore outdated.
 /// </para>
 /// </remarks>
 /// <param name="nodes">The members according to this node's Raft log.</param>
@@ -30,12 +31,11 @@ internal sealed partial class Gossip(
 )
 {
     /// <summary>
-    /// For how many more generations a disk that the cluster has given up (abandoned) could return unnoticed. Its node
-    /// notices that the folder is outdated once the cluster's minimum generation is above the generation in that
-    /// folder.
+    /// When the cluster gives up a disk, that disk may still return with old rows. It is detected as outdated only once
+    /// the minimum generation has passed its own, which takes this many more generations.
     /// </summary>
     /// <remarks>
-    /// For example, a disk is abandoned while this node is in generation 7. A sweep may already have sent it generation
+    /// For example, a disk is given up while this node is in generation 7. A sweep may already have sent it generation
     /// 8. So only a minimum of 9 is certain to reveal it.
     /// </remarks>
     private const int GenerationsOfLoss = 2;
@@ -70,8 +70,8 @@ internal sealed partial class Gossip(
     public ReplicaSet Voters => Newest().Voters;
 
     /// <summary>
-    /// Whether a record that was read in a sweep generation (a counter that each sweep raises) must be rejected. It may
-    /// be older than a tombstone that was removed since, and would then bring the deleted row back.
+    /// Whether a record that was read in this generation must be rejected. It may be older than a tombstone that was
+    /// removed since, and would then bring the deleted row back.
     /// </summary>
     public bool IsOutdated(long generation)
     {
@@ -82,7 +82,7 @@ internal sealed partial class Gossip(
         }
 
 #endif
-        // Newest would only add newer members, so it is needed just to load the state on first use.
+        // The members don't matter here, so Newest is called only to load the state on first use.
         return generation < (_current ?? Newest()).State.MinGeneration;
     }
 

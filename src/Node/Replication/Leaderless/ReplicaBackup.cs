@@ -11,13 +11,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
 /// that responds, so it needs no disk space and can start sending at once. Tombstones are left out: a restore starts
-/// from a single replica, so no other one could bring a deleted row back. A backup calls <c>StartAsync</c>, and then
-/// either <c>ReadAsync</c> or, for an older format, <c>SaveAsync</c>.
-/// <para>
-/// A table is either stored by all voters, or placed: each of its partitions is stored by some members, its owners. A
-/// sloppy read is one that makes do with the replicas that respond.
-/// </para>
+/// from a single replica, so no other one could bring a deleted row back.
 /// </summary>
+/// <remarks>
+/// <c>StartAsync</c> checks that enough replicas respond, so that a backup fails before it has sent anything. Then
+/// <c>ReadAsync</c>, or <c>SaveAsync</c> for an older format, reads the rows and repeats that check for each page. Only
+/// a majority is sure to have every acknowledged write. So unless a "local" backup was requested:
+/// <list type="bullet">
+/// <item>A table that all voters store needs a majority of the voters, which are pinged at the start.</item>
+/// <item>A placed table is split into partitions, and needs a majority of the members that own each.</item>
+/// </list>
+/// </remarks>
 internal sealed class ReplicaBackup : IReplicaRows
 {
     /// <summary>This many bytes may be written to a file even on a low disk.</summary>
@@ -119,11 +123,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         {
             for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
-                // Both read from every replica that responds, and then check that those were enough.
-                var reading = Partitions.IsPlaced(table)
-                    ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
-                    : ReadFromVotersAsync(table, remaining, CountUsableReplicas(tableIndex), stop);
-                var page = await reading;
+                var page = await ReadPageAsync(tableIndex, remaining, stop);
                 output.ResetWrittenCount();
                 foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
                 {
@@ -178,27 +178,6 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
     }
 
-    /// <summary>Throws unless enough owners of each partition of a placed table respond to an empty read.</summary>
-    private async Task CheckOwnersAsync(Table table, CancellationToken stop)
-    {
-        var emptyRange = StorageKeyRange.Of(table.Created) with { To = StorageKeys.Of(table.Created, []) };
-        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop);
-    }
-
-    /// <summary>
-    /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
-    /// that a silent node does not delay the start. <c>ReadAsync</c> waits for the rest, to find the slowest clock.
-    /// </summary>
-    private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
-    {
-        while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
-        {
-            await Task.WhenAny(pending).WaitAsync(stop);
-        }
-
-        ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
-    }
-
     /// <summary>
     /// The time by which rows count as expired: that of the slowest voter, so that a fast clock removes no row from the
     /// backup. Without any response it is 0, so no row counts as expired.
@@ -217,6 +196,32 @@ internal sealed class ReplicaBackup : IReplicaRows
     private static bool BelongsInBackup(byte[] record, long now) =>
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
+    /// <summary>Reads the first page of a range from every replica that responds. Throws if too few do.</summary>
+    private Task<ReplicaPage> ReadPageAsync(int tableIndex, StorageKeyRange range, CancellationToken stop)
+    {
+        var table = _tables[tableIndex];
+        return Partitions.IsPlaced(table)
+            ? ReadPlacedAsync(table, range, UpTo(RowOptions.All), stop)
+            : ReadFromVotersAsync(table, range, CountUsableReplicas(tableIndex), stop);
+    }
+
+    /// <summary>The options of a read that asks this many replicas, but makes do with fewer (a sloppy read).</summary>
+    private static RowOptions UpTo(int replicas) => new(R: replicas, Sloppy: true);
+
+    /// <summary>
+    /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
+    /// that a silent node does not delay the start. <c>ReadAsync</c> waits for the rest, to find the slowest clock.
+    /// </summary>
+    private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
+    {
+        while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
+        {
+            await Task.WhenAny(pending).WaitAsync(stop);
+        }
+
+        ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
+    }
+
     /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
     private async Task<ReplicaPage> ReadFromVotersAsync(
         Table table,
@@ -225,11 +230,11 @@ internal sealed class ReplicaBackup : IReplicaRows
         CancellationToken stop
     )
     {
-        // Query every usable replica, so that the backup also has the rows that only one of them has. The count is from
-        // the start of the backup, and r must be between 1 and the present number of voters. The read is sloppy, and
-        // its error is ignored, because ThrowIfTooFew decides how many replicas are enough.
-        var r = Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length);
-        var options = new RowOptions(R: r, Sloppy: true);
+        // Ask every usable replica, so that the backup also has the rows that only one of them has. The voters may have
+        // changed since they were pinged, so limit the count to what is valid now.
+        var options = UpTo(Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length));
+
+        // The read's own error is ignored, because ThrowIfTooFew decides how many replicas are enough.
         var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);
         var pages = replicaPages ?? [];
         stop.ThrowIfCancellationRequested();
@@ -241,9 +246,8 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// Adds the local replica's page unless the quorum read is certain to have included it. That read may leave out a
-    /// replica that lacks writes, as on a learner, although it may be the only one with some row. Adding the page twice
-    /// is harmless, because the pages are merged.
+    /// A quorum read may leave out this node's replica if that lacks writes, as on a learner. Yet the replica may be
+    /// the only one with some row, so its page is added here. A duplicate is harmless, because the pages are merged.
     /// </summary>
     private void AddLocalPageIfMissing(List<ReplicaPage> pages, Table table, StorageKeyRange range)
     {
@@ -255,6 +259,14 @@ internal sealed class ReplicaBackup : IReplicaRows
         {
             pages.Add(ReplicaPage.Read(replica, range));
         }
+    }
+
+    /// <summary>Throws unless enough owners of each partition of a placed table respond to an empty read.</summary>
+    private async Task CheckOwnersAsync(Table table, CancellationToken stop)
+    {
+        var firstKey = StorageKeys.Of(table.Created, []);
+        var emptyRange = new StorageKeyRange(From: firstKey, To: firstKey);
+        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop);
     }
 
     /// <summary>

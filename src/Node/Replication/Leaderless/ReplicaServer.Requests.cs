@@ -79,27 +79,14 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.Conflicts:
                 return ListConflicts(replica, request, remainingKeys);
             case ReplicaRequestKind.Ping:
-                // Finish the queued writes, so that a comparison which follows sees them. The reply has two values:
-                // this node's time, for tombstone sweeps, and whether it has yet to deliver rows to the voters. The
-                // leader does not remove a learner before that delivery.
-                await replica.DrainAsync();
-                return new PingReply(
-                    services.Clock.Now,
-                    learnerDelivery.IsPending(services.Gossip.Membership)
-                ).ToResponse();
+                return await RespondToPingAsync(replica);
             case ReplicaRequestKind.Fence:
-                // A new owner is about to fetch a partition, and sends the layout with its move. Store that, so that
-                // later writers learn of the move, and finish the earlier writes, so that the fetch sees them.
-                services.Layouts.Learn(table, request.Record.Span);
-                await services.Layouts.PersistAsync(table);
-                await replica.DrainAsync();
-                return ReplicaResponse.Stored;
+                return await FenceForMoveAsync(replica, table, layout: request.Record);
             case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
                 // Start fetching or comparing a partition in the background, or return that job's result.
                 return partitionJobs.Respond(request);
             case ReplicaRequestKind.HintedRows:
-                // Tell a sweep when this node last had rows of a partition that it does not own. Such a row gets no
-                // tombstone, so delivering it later could undo a delete.
+                // Report when this node last kept rows for the owners of a partition that it does not own itself.
                 return HintedRowsReply.Respond(replica, partition);
             case ReplicaRequestKind.List:
                 // Return the first rows of a key range across several partitions of a placed table.
@@ -108,16 +95,52 @@ internal sealed partial class ReplicaServer
                 // Reject a write's earlier attempts from now on, and report whether one has read the row here.
                 return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
-                // An operator has accepted the loss of rows, so this replica counts for reads again.
-                await replica.ChangeTablesAsync(tables =>
-                    tables.Has(table) ? tables.With(table, Completeness.Complete) : tables
-                );
-                return ReplicaResponse.Stored;
+                return await AcceptLossAsync(replica, table);
             case ReplicaRequestKind.IsCaughtUp or ReplicaRequestKind.PrepareVoteChange:
                 return RespondWhetherReady(request.Kind, table);
             default:
                 throw new InvalidDataException($"a replica received a request of the unknown kind {request.Kind}");
         }
+    }
+
+    /// <summary>
+    /// Finishes the queued writes, so that a comparison which follows sees them. Then it reports this node's time, by
+    /// which sweeps expire rows, and whether it is a learner with rows that the voters lack, which delays its removal.
+    /// </summary>
+    private async ValueTask<ReplicaResponse> RespondToPingAsync(LocalReplica replica)
+    {
+        await replica.DrainAsync();
+        var reply = new PingReply(
+            Time: services.Clock.Now,
+            HasUndeliveredRows: learnerDelivery.IsPending(services.Gossip.Membership)
+        );
+        return reply.ToResponse();
+    }
+
+    /// <summary>
+    /// Makes sure that a partition's new owner, which is about to fetch its rows from here, misses no write. Earlier
+    /// writes are finished, so the fetch sees them. Later writers get the stored layout, which has the move, and so
+    /// write to the new owner too.
+    /// </summary>
+    private async ValueTask<ReplicaResponse> FenceForMoveAsync(
+        LocalReplica replica,
+        long table,
+        ReadOnlyMemory<byte> layout
+    )
+    {
+        services.Layouts.Learn(table, layout.Span);
+        await services.Layouts.PersistAsync(table);
+        await replica.DrainAsync();
+        return ReplicaResponse.Stored;
+    }
+
+    /// <summary>Lets a replica that may have lost rows count for reads again, at an operator's request.</summary>
+    private static async ValueTask<ReplicaResponse> AcceptLossAsync(LocalReplica replica, long table)
+    {
+        await replica.ChangeTablesAsync(tables =>
+            tables.Has(table) ? tables.With(table, Completeness.Complete) : tables
+        );
+        return ReplicaResponse.Stored;
     }
 
     /// <summary>Returns the first keys of a range whose rows have several versions.</summary>
@@ -139,19 +162,20 @@ internal sealed partial class ReplicaServer
     /// </summary>
     private ReplicaResponse RespondWhetherReady(ReplicaRequestKind kind, long newestTable)
     {
-        var isReady = false;
-        if (services.Tables.Leaderless.Any(known => known.Created == newestTable))
-        {
-            // A voter that stays is asked whether it has compared its rows with a majority since the members last
-            // changed. The node whose vote changes is asked to prepare: to fetch the rows, or to deliver its own.
-            isReady =
-                kind == ReplicaRequestKind.IsCaughtUp
-                    ? antiEntropy.IsCaughtUp(services.Gossip.Membership)
-                    : voteTransition.Prepare(services.Gossip.Membership);
-        }
+        var knowsNewestTable = services.Tables.Leaderless.Any(known => known.Created == newestTable);
+        var isReady = knowsNewestTable && IsReadyForVoteChange(kind);
 
         // Start the comparisons that this replica still needs to become ready. The response Same means "ready".
         wakeMaintenance();
         return isReady ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
     }
+
+    /// <summary>
+    /// A voter that stays is asked whether it has compared its rows with a majority since the members last changed. The
+    /// node whose vote changes is asked to prepare instead: to fetch the rows, or to deliver its own.
+    /// </summary>
+    private bool IsReadyForVoteChange(ReplicaRequestKind kind) =>
+        kind == ReplicaRequestKind.IsCaughtUp
+            ? antiEntropy.IsCaughtUp(services.Gossip.Membership)
+            : voteTransition.Prepare(services.Gossip.Membership);
 }

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// other nodes, or directly from this node. All writes of a frame are applied together, and share one sync. This file
 /// handles frames; <c>ReplicaServer.Requests.cs</c> has the single kinds of requests.
 /// </summary>
+/// <remarks>
+/// With <c>--accept-loss</c>, an operator lets a table continue without a disk: the table abandons it. That disk's rows
+/// may have been deleted since. So the table's requests are rejected if it has abandoned this disk, or the sender's.
+/// </remarks>
 /// <param name="antiEntropy">Knows which comparisons have finished.</param>
 /// <param name="voteTransition">Prepares for gaining or losing the vote.</param>
 /// <param name="learnerDelivery">Knows whether this node has rows that the voters may lack.</param>
@@ -74,8 +78,7 @@ internal sealed partial class ReplicaServer(
             return null;
         }
 
-        // abandonedTables is for other senders. IsBlocked checks whether a table has abandoned this node's disk.
-        var responses = await ServeAsync([.. requests], abandonedTables: []);
+        var responses = await ServeAsync([.. requests], closedToSender: []);
 
         // Callers check the id of the responding disk, to notice a node that has lost its rows. For another node,
         // ReplicaQueue adds that id. This node's is its replica's Origin.
@@ -85,8 +88,7 @@ internal sealed partial class ReplicaServer(
     }
 
     /// <summary>
-    /// The tables that have continued without the sender's disk (<c>--accept-loss</c>), although its gossip state does
-    /// not show that yet. Its rows must stay out of them, because they may have been deleted meanwhile.
+    /// The tables that have abandoned the sender's disk, although its gossip state shows that it does not know yet.
     /// </summary>
     private long[] TablesThatAbandoned(FrameSender? sender, ReadOnlyMemory<byte> senderState)
     {
@@ -100,19 +102,19 @@ internal sealed partial class ReplicaServer(
     }
 
     /// <summary>
-    /// Whether a request must be rejected because a table has continued without this node's own disk, and the node has
-    /// yet to move its old rows to a file. That blocks the table's requests, and the pings of all tables. Tombstone
-    /// sweeps need those pings, and after a few more rounds they would make the cluster forget the abandoned disk.
+    /// Whether a table has abandoned this node's own disk, and the node has yet to move its old rows to a file. Until
+    /// then it rejects that table's requests. It also rejects all pings, which stops the tombstone sweeps: after a few
+    /// more of those, the cluster would forget that the disk was abandoned.
     /// </summary>
-    private bool IsBlocked(ReplicaRequestKind kind, long table) =>
+    private bool IsOwnDiskAbandoned(ReplicaRequestKind kind, long table) =>
         kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
 
     /// <summary>
     /// Serves requests in three steps: it responds to queries and collects the writes, applies those with one sync, and
-    /// finally serves the layout and disk requests. <paramref name="abandonedTables"/> lists the tables that have
-    /// abandoned the sender's disk.
+    /// finally serves the layout and disk requests.
     /// </summary>
-    private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] abandonedTables)
+    /// <param name="closedToSender">The tables that have abandoned the sender's disk.</param>
+    private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] closedToSender)
     {
         // Store the received gossip state first, because a sweep takes any response as proof that the state is on disk.
         await services.Gossip.PersistAsync();
@@ -142,7 +144,7 @@ internal sealed partial class ReplicaServer(
                 continue;
             }
 
-            if (IsBlocked(request.Kind, table) || abandonedTables.Contains(table))
+            if (IsOwnDiskAbandoned(request.Kind, table) || closedToSender.Contains(table))
             {
                 responses[at] = ReplicaResponse.Reject(ReplicaRejection.NotYet);
                 continue;
@@ -151,40 +153,27 @@ internal sealed partial class ReplicaServer(
             var replica = await services.Local.OpenAsync(table);
             if (request.Kind == ReplicaRequestKind.Write)
             {
-                // The merge runs below, with all other writes.
                 var merge = services.PrepareMerge(request);
                 merges.Add((at, merge));
                 writes.Add(merge.Write);
-                continue;
             }
-
-            if (request.Kind == ReplicaRequestKind.Forget)
+            else if (request.Kind == ReplicaRequestKind.Forget)
             {
                 // A sweep removes a tombstone, unless the row has changed. The response is the same either way.
                 responses[at] = ReplicaResponse.Stored;
                 writes.Add(Forget(request.StorageKey, hash: request.Argument));
-                continue;
             }
-
-            // The remaining kinds are queries, whose responses take up space in the frame.
-            if (responseBytes > MaxResponseBytes)
+            else if (responseBytes > MaxResponseBytes)
             {
                 responses[at] = ReplicaResponse.Reject(ReplicaRejection.FrameFull);
-                continue;
             }
-
-            // The completeness tells the sender whether this replica may have lost rows of the table. Read it before
-            // the row. Otherwise a refill could finish in between, and a row that was still missing would seem absent
-            // from a complete replica.
-            var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
-            var response =
-                request.Kind == ReplicaRequestKind.Read
-                    ? Read(replica, request)
-                    : await ServeQueryAsync(replica, table, request);
-            responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
-
-            // A response that did not fit counts too, so the later queries are rejected without being served.
-            responseBytes += response.Record.Length;
+            else
+            {
+                // A response that does not fit counts too, so the later queries are rejected without being served.
+                var response = await ServeWithCompletenessAsync(replica, table, request);
+                responses[at] = FitIntoFrame(response, responseBytes);
+                responseBytes += response.Record.Length;
+            }
         }
 
         await services.Local.Open().ApplyAsync(writes);
@@ -197,6 +186,23 @@ internal sealed partial class ReplicaServer(
 
         RespondWithLayoutsAndDisk(requests, responses);
         return responses;
+    }
+
+    /// <summary>Serves a query, and tells the sender whether this replica may have lost rows of the table.</summary>
+    private async ValueTask<ReplicaResponse> ServeWithCompletenessAsync(
+        LocalReplica replica,
+        long table,
+        ReplicaRequest request
+    )
+    {
+        // Read the completeness before the row. Otherwise a refill could finish in between, and a row that was still
+        // missing would seem absent from a complete replica.
+        var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
+        var response =
+            request.Kind == ReplicaRequestKind.Read
+                ? Read(replica, request)
+                : await ServeQueryAsync(replica, table, request);
+        return response with { Completeness = completeness };
     }
 
     /// <summary>Replaces a response that would overfill the frame by a rejection. The first one always fits.</summary>

@@ -28,6 +28,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     private const int BytesPerScanPage = 4 << 20;
 
     private readonly Lock _gate = new();
+
+    /// <summary>The index: the storage keys (partition id, then row key) of the rows with a conflict.</summary>
     private readonly SortedSet<byte[]> _keys = new(KeysByBytes.Instance);
 
     /// <summary>The partitions that were scanned to fill the index.</summary>
@@ -41,6 +43,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
     /// <summary>The partitions with rows that did not fit into the index.</summary>
     private readonly HashSet<long> _overflowed = [];
+
+    /// <summary>The approximate memory of <see cref="_keys"/>. The index is full at <c>maxBytes</c>.</summary>
     private long _bytes;
 
     /// <summary>How often <see cref="_overflowed"/> was cleared, so that a running scan can notice that.</summary>
@@ -86,12 +90,14 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
         lock (_gate)
         {
-            var isChanged = hasConflict ? Add(storageKey) : Remove(storageKey);
-            if (isChanged)
+            if (!hasConflict)
+            {
+                Remove(storageKey);
+            }
+            else if (Add(storageKey))
             {
                 var table = StorageKeys.TableOf(storageKey);
-                var newConflicts = hasConflict ? 1 : 0;
-                _conflictsByTable[table] = _conflictsByTable.GetValueOrDefault(table) + newConflicts;
+                _conflictsByTable[table] = _conflictsByTable.GetValueOrDefault(table) + 1;
             }
         }
     }
@@ -127,7 +133,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         // A storage key starts with its partition's id, so these bounds enclose exactly this partition.
         var from = StorageKeys.Of(partition, []);
         var to = StorageKeys.Of(partition + 1, []);
-        var overflowResets = OverflowResets;
+        var resetsBeforeScan = OverflowResets;
+
         // Another thread may be scanning the same partition, so stop as soon as either has finished.
         while (
             !IsScanned(partition) && replica.Read(from, to, RowsPerScanPage, BytesPerScanPage) is { Count: > 0 } page
@@ -136,13 +143,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             stop.ThrowIfCancellationRequested();
             foreach (var row in page.Where(static row => HasSeveralVersions(row.Record)))
             {
-                Add(row.StorageKey);
-                if (!HasSeveralVersions(replica.Find(row.StorageKey).Span))
-                {
-                    // A write has resolved the conflict since the page was read. Its own update may have come before
-                    // the Add above, so remove the row here. An empty record does that.
-                    Update(row.StorageKey, record: default);
-                }
+                AddScannedRow(replica, row.StorageKey);
             }
 
             // Continue at the smallest key after the last one.
@@ -153,7 +154,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         {
             // Suppose that a row of this scan did not fit, and Remove has since cleared _overflowed. Marking the
             // partition as scanned would then hide that row. So after any such reset it stays unscanned.
-            if (overflowResets == _overflowResets)
+            if (resetsBeforeScan == _overflowResets)
             {
                 _scanned.Add(partition);
             }
@@ -204,6 +205,19 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Whether a row has a conflict. An empty record, that of a missing row, has no version.</summary>
     private static bool HasSeveralVersions(ReadOnlySpan<byte> record) => ReplicaRecord.CountOf(record) > 1;
 
+    /// <summary>Adds a row in which a scan has found a conflict, unless a write has resolved that since.</summary>
+    private void AddScannedRow(LocalReplica replica, byte[] storageKey)
+    {
+        // Add first, and check afterwards. In the other order, a write could resolve the conflict between the two steps
+        // and find nothing to remove.
+        Add(storageKey);
+        if (!HasSeveralVersions(replica.Find(storageKey).Span))
+        {
+            // An empty record removes the row from the index.
+            Update(storageKey, record: default);
+        }
+    }
+
     /// <summary>Adds a row to the index, or marks its partition as overflowed if the index is full.</summary>
     /// <returns>Whether the row was not yet in the index, even if it does not fit now.</returns>
     private bool Add(byte[] storageKey)
@@ -223,21 +237,21 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
             _keys.Add(storageKey);
             _count = _keys.Count;
-            _bytes = _bytes + OverheadBytes + storageKey.Length;
+            _bytes += OverheadBytes + storageKey.Length;
             return true;
         }
     }
 
-    /// <summary>Removes a row from the index, and returns whether it was there. Called under the lock.</summary>
-    private bool Remove(byte[] storageKey)
+    /// <summary>Removes a row from the index, if it is there. Called under the lock.</summary>
+    private void Remove(byte[] storageKey)
     {
         if (!_keys.Remove(storageKey))
         {
-            return false;
+            return;
         }
 
         _count = _keys.Count;
-        _bytes = _bytes - OverheadBytes - storageKey.Length;
+        _bytes -= OverheadBytes + storageKey.Length;
         if (_bytes < maxBytes / 2 && _overflowed.Count > 0)
         {
             // There is capacity again, so let Fill scan the overflowed partitions once more. Waiting until the index is
@@ -247,7 +261,5 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             _overflowed.Clear();
             _overflowResets++;
         }
-
-        return true;
     }
 }

@@ -32,21 +32,20 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         // Say a write is stamped at 10:00, and its retry is sent at 10:02. SaveDropped selects rows by their stamps, so
         // the period must start at 10:00. ConfirmTableExisted needs proof from after the sending, so it ends at 10:02.
         var write = new Period(Earliest: Math.Min(stampedAt, sentAt), Latest: sentAt);
-        var movesEarliest = !_periods.Value.TryGetValue(table, out var before) || write.Earliest < before.Earliest;
+        var wasTracked = _periods.Value.TryGetValue(table, out var before);
         var after = _periods.Value.AddOrUpdate(table, write, (_, period) => period.Including(write));
 
-        // Only the start of the period is stored. The second condition covers a race: another thread may have stopped
-        // tracking the table between the two lines above, so that this write has begun a new period.
-        if (movesEarliest || after.Earliest != before.Earliest)
+        // Only the start of a period is stored on disk, so a later end is no change.
+        if (!wasTracked || after.Earliest != before.Earliest)
         {
             _isChanged = true;
         }
     }
 
     /// <summary>
-    /// Stops tracking a table that other replicas still had at <paramref name="time"/>, as a majority write or a
-    /// finished comparison shows. Isolated writes from before then preceded any drop, which may rightly remove them. If
-    /// any isolated write is later, the table stays tracked.
+    /// Reports that other replicas still had a table at <paramref name="time"/>, as a majority write or a finished
+    /// comparison shows. If all its isolated writes are earlier, they preceded any drop, which may rightly remove them.
+    /// The table is then no longer tracked.
     /// </summary>
     public void ConfirmTableExisted(long table, long time)
     {
@@ -108,7 +107,14 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     private static ConcurrentDictionary<long, Period> Load(LocalReplica replica)
     {
         var pairs = MemoryMarshal.Cast<byte, long>(replica.FindMetadata(MetadataKeys.Isolated)).ToArray();
-        return new(pairs.Chunk(2).Select(pair => KeyValuePair.Create(pair[0], new Period(pair[1], pair[1]))));
+        var periods = new ConcurrentDictionary<long, Period>();
+        foreach (var pair in pairs.Chunk(2))
+        {
+            var (table, earliest) = (pair[0], pair[1]);
+            periods[table] = new Period(earliest, Latest: earliest);
+        }
+
+        return periods;
     }
 
     [LoggerMessage(1925, LogLevel.Error, "{Reason}. They are lost, because they can't be saved: {Failure}")]

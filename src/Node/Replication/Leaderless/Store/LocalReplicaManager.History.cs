@@ -14,31 +14,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
-    /// <summary>
-    /// Whether a version before 0.4.0 may have run the open folder on this node since the last recovery. Such a version
-    /// kept the former history's id in the folder, so that id proves nothing about its tables.
-    /// </summary>
-    public bool WasServedByOlderRelease { get; private set; }
-
-    /// <summary>
-    /// Whether a folder is this node's own, and was not copied here: the node has served at least one of its tables,
-    /// and each one that has rows. An empty table may be unlisted, after a crash just after it was added.
-    /// </summary>
-    public bool HasServed(LocalReplica replica) =>
-        replica.Tables.States.Keys.Any(_servedTables.Has)
-        && replica.Tables.States.Keys.All(table => _servedTables.Has(table) || !LostRows.HasRecords(replica, table));
-
-    /// <summary>
-    /// Notes outside the folder that this node has served the folder's tables in a history. <c>Gossip</c> calls this
-    /// once the folder has stored that history's id. A release before 0.4.0 writes no such note, which is how the next
-    /// opening recognizes a folder that one has run.
-    /// </summary>
-    public void RecordHistory(ulong history)
-    {
-        _servedTables.Add(Open().Tables.States.Keys);
-        _servedTables.AddHistory(history);
-    }
-
     /// <summary>Stores the cluster's lineage (its former histories, with their forks) next to the folder.</summary>
     public void SaveLineage(ReplicaLineage lineage)
     {
@@ -57,10 +32,12 @@ internal sealed partial class LocalReplicaManager
     /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
     /// <remarks>
-    /// A dropped id also leaves the list of served tables, unless the cluster has a table of its own with that id. For
-    /// example, the fork is 100, and the folder drops its tables 110 and 120. The cluster has no table 110, so that id
-    /// leaves the list, and a later table with it starts as new. But the cluster has its own table 120, so that id
-    /// stays listed, and the other replicas refill it.
+    /// For example, the fork is 100, and the folder drops its tables 110 and 120.
+    /// <list type="bullet">
+    /// <item>The cluster has no table 110. That id leaves the list, so that a later table with it starts as new.</item>
+    /// <item>The cluster has its own table 120. This node may have acknowledged writes to that before its folder was
+    /// replaced by this old one. So that id stays listed, and the other replicas refill the table.</item>
+    /// </list>
     /// </remarks>
     /// <param name="fork">The last revision that the folder shares with the cluster.</param>
     /// <param name="isForkCertain">
@@ -72,7 +49,8 @@ internal sealed partial class LocalReplicaManager
         var replica = Open();
         var afterFork = replica.Tables.States.Keys.Where(table => table > fork).ToList();
         var idsToRefill = IdsToRefill(isForkCertain);
-        // List them before their rows go, so that they count as lost even after a crash in between.
+
+        // List the ids to refill before their rows go, so that they count as lost even after a crash in between.
         _servedTables.Add(afterFork.Intersect(idsToRefill));
         foreach (var table in afterFork)
         {
@@ -80,16 +58,16 @@ internal sealed partial class LocalReplicaManager
             await replica.ChangeTablesAsync(stored => stored.Without(table));
         }
 
+        // Free the other ids for new tables.
         _servedTables.Remove(table => table > fork && !idsToRefill.Contains(table));
 
-        // If this node has lost an earlier disk, the tables that the disk may have had must stay listed, so that they
-        // are refilled. The line above may have removed some of them, and this lists them again.
+        // That may have removed tables which this node has lost with an earlier disk. Those must stay listed.
         RecordLostTables();
     }
 
     /// <summary>
-    /// Saves a table's rows and drops it, for <c>LostTables</c>. That has found that the cluster has not even reached
-    /// the table's revision. So the cluster has no table with this id, and the id leaves the list of served tables.
+    /// Saves the rows of one table, drops it, and frees its id. <c>LostTables</c> calls this if the cluster has not
+    /// even reached the revision that created the table, and so can't have a table with this id.
     /// </summary>
     public async Task DropLostAsync(long table)
     {
@@ -100,9 +78,8 @@ internal sealed partial class LocalReplicaManager
     }
 
     /// <summary>
-    /// The ids that stay on the list of served tables even if the folder drops them: those of the cluster's own tables
-    /// that all voters store. For example, this node acknowledges writes to the cluster's table 120. Then its folder is
-    /// replaced by one from the former history. Those writes are now missing here, so the others must refill 120.
+    /// The ids that stay on the list even if the folder drops them: those of the cluster's own tables that all voters
+    /// store.
     /// </summary>
     private List<long> IdsToRefill(bool isForkCertain)
     {

@@ -17,7 +17,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// is 100, table 80 may be lost, and table 120 is new.</item>
 /// </list>
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
-/// that a recovery has lost, and Restore imports the rows of a backup.</para>
+/// that a recovery has lost, OlderRelease recognizes a folder of a release before 0.4.0, and Restore imports the rows
+/// of a backup.</para>
 /// </remarks>
 /// <param name="nodes">The members that store replicas.</param>
 /// <param name="definitions">The table definitions.</param>
@@ -135,8 +136,8 @@ internal sealed partial class LocalReplicaManager(
             LogCopied(logger, other);
         }
 
-        // The folder names a former history if it was last written before a recovery or a restore of the cluster.
-        // FolderGuard later decides which tables of such a folder remain.
+        // Each recovery or restore of the cluster starts a new history, and the folder names the one in which it last
+        // ran. If that is a former one, FolderGuard later decides which of the folder's tables remain.
         var isOfFormerHistory =
             FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
         WasServedByOlderRelease = isOfFormerHistory && IsServedWithoutCurrentHistory(replica);
@@ -146,8 +147,8 @@ internal sealed partial class LocalReplicaManager(
         // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The folder's tables count as served from now on. Those of a former history must not yet, or
-        // IsServedWithoutCurrentHistory would be true at the next start.
+        // The folder's tables count as served from now on. Those of a former history must wait for FolderGuard, or the
+        // next start would conclude that an older release has served them.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
         DeleteInterruptedBackups();
         return replica;
@@ -155,14 +156,6 @@ internal sealed partial class LocalReplicaManager(
 
     private void DeleteInterruptedBackups() =>
         Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
-
-    /// <summary>
-    /// Whether this node has served the folder's tables, but has never noted the cluster's current history. A release
-    /// before 0.4.0 leaves that trace, because it did not record a recovery. The folder may then be up to date,
-    /// although it names a former history.
-    /// </summary>
-    private bool IsServedWithoutCurrentHistory(LocalReplica replica) =>
-        !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {

@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// back to 400. Run 2 opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the
 /// loss, because in this folder run 1 ended at 400.
 /// </remarks>
-internal sealed class ReplicaIdentity(
+internal sealed partial class ReplicaIdentity(
     ReplicaFiles files,
     ReplicaRecords records,
     ReplicaWriter writer,
@@ -66,6 +66,8 @@ internal sealed class ReplicaIdentity(
     {
         var earlier = MemoryMarshal.Cast<byte, FolderRun>(files.FindMetadata(MetadataKeys.Runs)).ToArray();
         _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), files.LastIndex)];
+
+        // All of this goes into one entry of the replica's log. A note is a change of metadata.
         var entry = new ReplicaEntry();
         entry.Add(ReplicaChangeKind.Note, MetadataKeys.Runs, MemoryMarshal.AsBytes(_runs.AsSpan()));
         if (files.FindMetadata(MetadataKeys.Origin) is not { } origin)
@@ -141,7 +143,7 @@ internal sealed class ReplicaIdentity(
 
     /// <summary>
     /// Continues after a rollback as a new disk that has the old one's rows. It counts for no read until it is
-    /// refilled, and gets new writer ids (origins), so that no stamp claims to have seen the lost writes.
+    /// refilled, and gets a new <see cref="Origin"/>.
     /// </summary>
     /// <param name="mark">The mark that it lacks. Nothing happens if it was already renewed for that.</param>
     /// <returns>Whether this call has renewed it.</returns>
@@ -163,63 +165,24 @@ internal sealed class ReplicaIdentity(
         }
     }
 
-    /// <summary>
-    /// The writer id for new versions in a partition: normally <see cref="Origin"/>. A node that has removed its rows
-    /// of a partition has lost them just as with a rollback. So <see cref="RecordRemovalAsync"/> gives that partition a
-    /// writer id of its own.
-    /// </summary>
-    public ulong OriginOf(long partition)
-    {
-#if CHAOS
-        // A deliberate bug, which the chaos tests must detect: a partition keeps its origin after a removal.
-        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.OriginOutlivesPartition))
-        {
-            return Origin;
-        }
-#endif
-        return files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
-            ? BitConverter.ToUInt64(metadata)
-            : Origin;
-    }
-
-    /// <summary>
-    /// The generation (the counter of tombstone sweeps) of the last <see cref="RecordRemovalAsync"/> for a partition;
-    /// null if there was none.
-    /// </summary>
-    public long? LastRemovalGeneration(long partition) =>
-        files.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
-            ? BitConverter.ToInt64(metadata, sizeof(ulong))
-            : null;
-
-    /// <summary>
-    /// Records that this node is about to remove rows of a partition, usually because it has delivered them to the
-    /// partition's owners, and generates a new writer id for it. The metadata is <c>origin:u64, generation:i64</c>.
-    /// </summary>
-    public Task RecordRemovalAsync(long partition, long generation) =>
-        writer.RunAsync(() =>
-            files.StoreMetadata(
-                StorageKeys.MetadataKeyOf(partition),
-                [.. NewOrigin(), .. BitConverter.GetBytes(generation)]
-            )
-        );
-
     private bool IsAfterThisDiskBegan(ulong runId) => runId > Volatile.Read(ref _firstRunId);
 
     /// <summary>
     /// The position at which a run ended in this folder's log: where the next run was opened, or the last write for the
     /// current run.
     /// </summary>
-    /// <remarks>
-    /// For a run that is not listed, it is where the oldest listed one was opened, say at 100. There are two such
-    /// cases. A run that is merely too old for the list wrote up to 100 at most, so its mark passes. A run that a
-    /// rollback has erased wrote beyond 100, so its mark reveals the rollback.
-    /// </remarks>
     private long EndOfRun(ulong runId)
     {
-        // For an unknown run, FindIndex gives -1, so the next one is the oldest.
-        var next = Array.FindIndex(_runs, run => run.Id == runId) + 1;
-        var isCurrentRun = next >= _runs.Length;
-        return isCurrentRun ? records.LastRowWrite : _runs[next].OpenedAt;
+        var at = Array.FindIndex(_runs, run => run.Id == runId);
+        if (at < 0)
+        {
+            // Say the oldest listed run was opened at 100. A run that is merely too old for the list wrote up to 100 at
+            // most, so its mark passes. A run that a rollback has erased wrote beyond 100, so its mark reveals that.
+            return _runs[0].OpenedAt;
+        }
+
+        var isCurrentRun = at == _runs.Length - 1;
+        return isCurrentRun ? records.LastRowWrite : _runs[at + 1].OpenedAt;
     }
 
     /// <summary>A new random id for a disk or a writer, in 8 bytes.</summary>
@@ -249,26 +212,6 @@ internal sealed class ReplicaIdentity(
         records.StoreWithTablesIncomplete(entry);
         Volatile.Write(ref _firstRunId, firstRunId);
         Origin = BitConverter.ToUInt64(origin);
-    }
-
-    /// <summary>
-    /// Adds to the entry a new writer id for each of a table's partitions that has one of its own (see
-    /// <see cref="OriginOf"/>). Only such a partition has metadata: <c>origin:u64, generation:i64</c>.
-    /// </summary>
-    private void RenewPartitionOrigins(long table, ReplicaEntry entry)
-    {
-        // A table without a layout is a single partition with the table's id. For a placed one, try every number.
-        var partitions = files.FindMetadata(MetadataKeys.LayoutOf(table)) is null
-            ? [table]
-            : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
-        foreach (var name in partitions.Select(StorageKeys.MetadataKeyOf))
-        {
-            if (files.FindMetadata(name) is { } metadata)
-            {
-                // The generation stays as it is.
-                entry.Add(ReplicaChangeKind.Note, name, [.. NewOrigin(), .. metadata.AsSpan(sizeof(ulong))]);
-            }
-        }
     }
 
     /// <summary>One time that the folder was opened, with the last entry that its log had then.</summary>

@@ -35,9 +35,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// </summary>
     private const ulong Unrecorded = ulong.MaxValue;
 
-    /// <summary>What <see cref="IndexOf"/> returns for a history that is no ancestor.</summary>
-    private const int NoAncestor = -1;
-
     // The forks of a folder that keeps all of its tables, and of one that keeps none.
     private const long SharesAll = long.MaxValue;
     private const long SharesNothing = 0;
@@ -58,62 +55,14 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return SharesAll;
         }
 
-        var named = IndexOfAncestorNamedBy(metadata);
-
+        var sinceFolder = AncestorsBackTo(metadata.History);
         if (!metadata.IsHistoryReliable)
         {
-            return InferForkOfOlderRelease(metadata, named, hasRunHere);
+            return InferForkOfOlderRelease(metadata, sinceFolder, hasRunHere);
         }
 
         // A folder that names no ancestor is of another cluster, or from before a restore.
-        return named == NoAncestor ? SharesNothing : Ancestors[named].Revision;
-    }
-
-    /// <summary>
-    /// The index of the ancestor in which a folder says that it last ran, or <see cref="NoAncestor"/>. An unknown id
-    /// counts as one of the unrecorded histories, if there are any.
-    /// </summary>
-    private int IndexOfAncestorNamedBy(FolderMetadata metadata)
-    {
-        var index = IndexOf(metadata.History);
-        return index == NoAncestor ? IndexOf(Unrecorded) : index;
-    }
-
-    /// <summary>
-    /// Infers the fork of a folder that release 0.3.0 wrote. That release did not update the folder's history id after
-    /// a recovery, so the folder may have run in a later history than it names. But it did store the list of members
-    /// (the configuration) with its log index. Each recovery writes a new list, so that index shows which recoveries
-    /// the folder has seen.
-    /// </summary>
-    /// <remarks>
-    /// For example, two recoveries wrote their first configurations at the log indexes 200 and 500, and the folder's is
-    /// at 300. So it has run after the first recovery but never saw the second, whose fork applies.
-    /// </remarks>
-    /// <param name="named">The index of the ancestor that the folder names, or <see cref="NoAncestor"/>.</param>
-    /// <param name="hasRunHere">Whether that release may have run the folder on this node.</param>
-    private long InferForkOfOlderRelease(FolderMetadata metadata, int named, bool hasRunHere)
-    {
-        // A folder that names no ancestor, and has never run on this node, is of another cluster.
-        if (named == NoAncestor && !hasRunHere)
-        {
-            return SharesNothing;
-        }
-
-        // The folder may have run in the history that it names, or in any later one. The newest comes first.
-        var possibleHistories = named == NoAncestor ? Ancestors : Ancestors[..(named + 1)];
-        var configurationIndex = metadata.GossipState.Members.Configuration;
-        var unseenForks = possibleHistories.Where(ancestor => ancestor.Index > configurationIndex).ToList();
-        if (unseenForks.Count > 0)
-        {
-            // The folder left the cluster's path at the first recovery that it missed.
-            var oldest = unseenForks[^1];
-            return oldest.Revision;
-        }
-
-        // By its index, the folder has seen every recovery. But the index may also be from the former log, which can
-        // have continued past the last recovery's index. So trust it only for this node's own folder, and otherwise use
-        // the latest fork.
-        return hasRunHere ? SharesAll : Ancestors[0].Revision;
+        return sinceFolder.IsEmpty ? SharesNothing : sinceFolder[^1].Fork;
     }
 
     /// <summary>
@@ -122,22 +71,22 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// </summary>
     /// <param name="history">The new history.</param>
     /// <param name="parent">The parent history.</param>
-    /// <param name="index">The log index of the new history's first configuration.</param>
+    /// <param name="index">The log index of the new history's first list of members.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
     /// <param name="earlier">The data folder's lineage, which may be older than the parent's; null for none.</param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {
         // The fork is known only once the recovery has applied the rest of the log. Until then SharesAll is a
         // placeholder, which ForkedAt lowers to the real revision.
-        List<Ancestor> ancestors = [new Ancestor(parent, Revision: SharesAll, Index: index)];
+        List<Ancestor> ancestors = [new Ancestor(parent, Fork: SharesAll, RecoveryIndex: index)];
 
-        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors. With
-        // the index 0, InferForkOfOlderRelease never counts that entry as a recovery that a folder has missed.
+        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors. Their
+        // log indexes are unknown too, so it gets 0, and no folder seems to have missed that recovery.
         var wasParentRecovered = parentEpoch > 1;
         var isLineageOfParentKnown = earlier?.History == parent;
         if (wasParentRecovered && !isLineageOfParentKnown)
         {
-            ancestors.Add(new Ancestor(Unrecorded, Revision: SharesAll, Index: 0));
+            ancestors.Add(new Ancestor(Unrecorded, Fork: SharesAll, RecoveryIndex: 0));
         }
 
         ancestors.AddRange(earlier?.Ancestors ?? []);
@@ -151,10 +100,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     public ReplicaLineage ForkedAt(long revision) =>
         this with
         {
-            Ancestors =
-            [
-                .. Ancestors.Select(ancestor => ancestor with { Revision = Math.Min(ancestor.Revision, revision) }),
-            ],
+            Ancestors = [.. Ancestors.Select(ancestor => ancestor with { Fork = Math.Min(ancestor.Fork, revision) })],
         };
 
     /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
@@ -187,11 +133,11 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     {
         writer.Write(History);
         writer.Write((byte)Ancestors.Length);
-        foreach (var (history, revision, index) in Ancestors)
+        foreach (var (history, fork, recoveryIndex) in Ancestors)
         {
             writer.Write(history);
-            writer.Write(revision);
-            writer.Write(index);
+            writer.Write(fork);
+            writer.Write(recoveryIndex);
         }
     }
 
@@ -209,11 +155,61 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         return new ReplicaLineage(history, ancestors.MoveToImmutable());
     }
 
+    /// <summary>
+    /// The ancestors from the newest back to the given history, which comes last; empty if it is no ancestor. An
+    /// unknown id counts as the <see cref="Unrecorded"/> ancestor, if there is one.
+    /// </summary>
+    private ImmutableArray<Ancestor> AncestorsBackTo(ulong history)
+    {
+        var at = IndexOf(history);
+        if (at < 0)
+        {
+            at = IndexOf(Unrecorded);
+        }
+
+        return at < 0 ? [] : Ancestors[..(at + 1)];
+    }
+
+    /// <summary>
+    /// Infers the fork of a folder that release 0.3.0 wrote. That release did not update the folder's history id after
+    /// a recovery, so the folder may have run in a later history than it names. But it did store the list of members
+    /// with its log index. Each recovery writes a new list, so that index shows which recoveries the folder has seen.
+    /// </summary>
+    /// <remarks>
+    /// For example, two recoveries wrote their lists at the log indexes 200 and 500, and the folder's is at 300. So it
+    /// has run after the first recovery but never saw the second, whose fork applies.
+    /// </remarks>
+    /// <param name="sinceFolder">The ancestors back to the one that the folder names; empty if it names none.</param>
+    private long InferForkOfOlderRelease(FolderMetadata metadata, ImmutableArray<Ancestor> sinceFolder, bool hasRunHere)
+    {
+        // A folder that names no ancestor, and has never run on this node, is of another cluster.
+        if (sinceFolder.IsEmpty && !hasRunHere)
+        {
+            return SharesNothing;
+        }
+
+        var possibleHistories = sinceFolder.IsEmpty ? Ancestors : sinceFolder;
+        var folderIndex = metadata.GossipState.Members.Configuration;
+        var missedRecoveries = possibleHistories.Where(ancestor => ancestor.RecoveryIndex > folderIndex).ToList();
+        if (missedRecoveries.Count > 0)
+        {
+            // The folder left the cluster's path at the oldest recovery that it missed, which comes last.
+            return missedRecoveries[^1].Fork;
+        }
+
+        // By its index, the folder has seen every recovery. But the index may also be from the former log, which can
+        // have continued past the last recovery's index. So trust it only for this node's own folder, and otherwise use
+        // the latest fork.
+        return hasRunHere ? SharesAll : Ancestors[0].Fork;
+    }
+
     private int IndexOf(ulong history) => Ancestors.Select(ancestor => ancestor.History).ToList().IndexOf(history);
 }
 
 /// <summary>A history from which a cluster was recovered.</summary>
 /// <param name="History">Its id.</param>
-/// <param name="Revision">The fork: the last revision that the cluster shares with it.</param>
-/// <param name="Index">The log index of the first list of members (configuration) of the history after it.</param>
-internal readonly record struct Ancestor(ulong History, long Revision, long Index);
+/// <param name="Fork">The last revision that the cluster shares with it.</param>
+/// <param name="RecoveryIndex">
+/// The log index at which the recovery that ended it wrote a new list of members (configuration).
+/// </param>
+internal readonly record struct Ancestor(ulong History, long Fork, long RecoveryIndex);

@@ -38,6 +38,8 @@ internal sealed class ReplicaMaintenance(
     LostTables lostTables
 ) : IAsyncDisposable
 {
+    private const string FirstGreetingJob = "first greeting";
+
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
@@ -50,6 +52,8 @@ internal sealed class ReplicaMaintenance(
 
     // Holds at most one wake-up, so that those which arrive during a pass cause only one more.
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(1);
+
+    /// <summary>The latest task of each job that was ever started, by the job's name.</summary>
     private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
     private long _sweptAt;
@@ -270,24 +274,28 @@ internal sealed class ReplicaMaintenance(
             return;
         }
 
-        var isFirstPass = !_jobs.ContainsKey("first greeting");
+        var isFirstPass = !_jobs.ContainsKey(FirstGreetingJob);
         if (!_hasGreetedWitnesses)
         {
-            StartJobIfIdle(
-                "first greeting",
-                async stop =>
-                {
-                    await services.Witnesses.GreetAsync(stop);
-                    _hasGreetedWitnesses = true;
-                }
-            );
+            StartJobIfIdle(FirstGreetingJob, GreetWitnessesAsync);
         }
 
-        // Outdated witnesses lack the current mark. In the first pass, the greeting already contacts all of them.
-        foreach (var node in isFirstPass ? [] : services.Witnesses.OutdatedWitnesses)
+        if (isFirstPass)
+        {
+            // The greeting that has just started contacts all witnesses.
+            return;
+        }
+
+        foreach (var node in services.Witnesses.OutdatedWitnesses)
         {
             StartJobIfIdle($"mark {node}", token => services.Witnesses.ExchangeMarksAsync(node, token));
         }
+    }
+
+    private async Task GreetWitnessesAsync(CancellationToken stop)
+    {
+        await services.Witnesses.GreetAsync(stop);
+        _hasGreetedWitnesses = true;
     }
 
     /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>

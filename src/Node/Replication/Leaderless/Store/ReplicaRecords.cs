@@ -21,6 +21,11 @@ internal readonly record struct Garbage(long Replaced, long Shrunk, long Removed
 /// methods, once that has started. A batch has either changes of rows, or an exclusive action that writes its own
 /// entry.
 /// </summary>
+/// <remarks>
+/// A change is a function from a row's stored record to its new one. The changes of several batches run one after the
+/// other, and their new records are collected in a dictionary, <c>changed</c>. That becomes one log entry, so the
+/// batches share one sync.
+/// </remarks>
 internal sealed class ReplicaRecords(ReplicaFiles files)
 {
     /// <summary>A log entry ends with the record that brings it to this many bytes.</summary>
@@ -124,7 +129,7 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
         var bytes = 0L;
         while (count < batches.Count && bytes < MaxEntryBytes && batches[count].ExclusiveAction is null)
         {
-            bytes += ComputeChanges(batches[count], changed);
+            bytes += ComputeBatch(batches[count], changed);
             count++;
         }
 
@@ -136,46 +141,57 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
     /// filled an entry, that entry is stored here, so that the records don't pile up in memory.
     /// </summary>
     /// <returns>The bytes of the batch's new keys and records, including those that are stored already.</returns>
-    private long ComputeChanges(ReplicaWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    private long ComputeBatch(ReplicaWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
-        var bytes = 0L;
-        var storedBytes = 0L;
+        var totalBytes = 0L;
+        var unstoredBytes = 0L;
         for (var index = 0; index < batch.Writes.Count; index++)
         {
-            var (storageKey, change) = batch.Writes[index];
-            // Skip a row whose table was dropped after the change was queued.
-            if (!_tables.Has(StorageKeys.TableOf(storageKey)))
-            {
-                continue;
-            }
-
-            // An earlier change of the same row in this entry is not in the store yet.
-            if (!changed.TryGetValue(storageKey, out var current))
-            {
-                current = files.Store.Find(storageKey);
-            }
-
-            // A change returns the very memory that it was given if it has nothing to write. Results is null unless
-            // the caller needs the new records.
-            var next = change(current);
-            batch.Results?[index] = next;
-            if (!next.Equals(current))
-            {
-                changed[storageKey] = next;
-                bytes += storageKey.Length + next.Length;
-                CountGarbage(storageKey, current, next);
-            }
-
-            if (bytes - storedBytes >= MaxEntryBytes)
+            var bytes = ComputeChange(batch, index, changed);
+            totalBytes += bytes;
+            unstoredBytes += bytes;
+            if (unstoredBytes >= MaxEntryBytes)
             {
                 // Even a short batch can get here, because a small change may merge into a large record.
                 StoreRecords(changed);
                 changed.Clear();
-                storedBytes = bytes;
+                unstoredBytes = 0;
             }
         }
 
-        return bytes;
+        return totalBytes;
+    }
+
+    /// <summary>Runs one change of a batch, and adds the new record to <paramref name="changed"/>.</summary>
+    /// <returns>The bytes of the key and the new record; 0 if the row stays as it is.</returns>
+    private long ComputeChange(ReplicaWrites batch, int index, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    {
+        var (storageKey, change) = batch.Writes[index];
+        if (!_tables.Has(StorageKeys.TableOf(storageKey)))
+        {
+            // The table was dropped after the change was queued.
+            return 0;
+        }
+
+        // An earlier change of the same row in this entry is not in the store yet.
+        if (!changed.TryGetValue(storageKey, out var current))
+        {
+            current = files.Store.Find(storageKey);
+        }
+
+        // Results is null unless the caller needs the new records.
+        var next = change(current);
+        batch.Results?[index] = next;
+
+        // Equals compares by reference. A change that has nothing to write returns the very memory that it was given.
+        if (next.Equals(current))
+        {
+            return 0;
+        }
+
+        changed[storageKey] = next;
+        CountGarbage(storageKey, current, next);
+        return storageKey.Length + next.Length;
     }
 
     /// <summary>

@@ -6,6 +6,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Keeps this node's replica within the disk budget, and reclaims the space of dropped tables and removed rows by
 /// having RocksDB rewrite its files. <c>ReplicaMaintenance</c> runs one <c>Reclaim</c> at a time, when <c>IsDue</c>.
 /// </summary>
+/// <remarks>
+/// The replica counts the garbage that its writes leave. Depending on how far those counters have grown, a check does
+/// one of three things:
+/// <list type="bullet">
+/// <item>A table was dropped, or many bytes can be freed: it flushes the store, and rewrites the files.</item>
+/// <item>Only many keys were removed: it just flushes. Each such key leaves a deletion marker, which slows scans, and
+/// RocksDB clears those by itself once they are in a file.</item>
+/// <item>Otherwise it does nothing.</item>
+/// </list>
+/// </remarks>
 internal sealed class SpaceReclaimer
 {
     /// <summary>Less garbage than this is not worth reading all rows.</summary>
@@ -15,14 +25,19 @@ internal sealed class SpaceReclaimer
     private const int GainDivisor = 4;
     private const int GainDivisorWhenLow = 32;
 
+    /// <summary>
+    /// Differs from any real count of dropped tables, so that the first check rewrites the files as after a drop. The
+    /// counters restart with the process, and an earlier one may have left any garbage.
+    /// </summary>
+    private const long UnknownDrops = -1;
+
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _intervalWhenLow = TimeSpan.FromSeconds(2);
 
     private readonly LeaderlessServices _services;
 
-    // The replica's garbage counters, which only grow, as of the last rewrite. The initial Drops differs from any real
-    // count, so the first check rewrites the files as after a drop: an earlier process may have left any garbage.
-    private Garbage _garbageAtLastReclaim = new(Replaced: 0, Shrunk: 0, Removed: 0, Drops: -1);
+    /// <summary>The replica's garbage counters, which only grow, as of the last rewrite.</summary>
+    private Garbage _garbageAtLastReclaim = new(Replaced: 0, Shrunk: 0, Removed: 0, Drops: UnknownDrops);
     private long _checkedAt;
 
     /// <summary>
@@ -34,11 +49,11 @@ internal sealed class SpaceReclaimer
         _services = services;
         _checkedAt = services.Time.GetTimestamp();
         services.Options.Budget.Add(
-            () => WhileOpen(static files => files.WorkingSpace),
-            freeBytes =>
-                WhileOpen(files =>
+            working: () => WhileOpen(static store => store.WorkingSpace),
+            limit: freeBytes =>
+                WhileOpen(store =>
                 {
-                    files.SetAvailableSpace(freeBytes);
+                    store.SetAvailableSpace(freeBytes);
                     return 0; // WhileOpen needs a result, which is ignored.
                 })
         );
@@ -69,10 +84,8 @@ internal sealed class SpaceReclaimer
         var garbage = replica.Garbage;
         var isLow = options.IsDiskLow();
         var shouldRewrite = IsWorthRewriting(replica, garbage, isLow);
-        var removedKeys = garbage.Removed - _garbageAtLastReclaim.Removed;
-        // Each removed key leaves a deletion marker, which scans must skip. RocksDB itself rewrites a file with that
-        // many markers (DenseRemovals), but only a flush gets them into a file.
-        if (!shouldRewrite && removedKeys < ReplicaStore.DenseRemovals)
+        var hasManyMarkers = garbage.Removed - _garbageAtLastReclaim.Removed >= ReplicaStore.DenseRemovals;
+        if (!shouldRewrite && !hasManyMarkers)
         {
             return true;
         }
@@ -84,11 +97,20 @@ internal sealed class SpaceReclaimer
         }
 
         replica.Files.FlushAndTruncateLog();
-        var isFinished = !shouldRewrite || replica.Files.Store.ReclaimSpace(options.FreeBytes, isLow, stop);
 
-        // A flush alone deals only with the removed keys. The other garbage still counts toward the next rewrite.
-        _garbageAtLastReclaim =
-            shouldRewrite && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
+        // The flush has dealt only with the removed keys. The other garbage counts until a rewrite has finished.
+        var afterFlush = _garbageAtLastReclaim with
+        {
+            Removed = garbage.Removed,
+        };
+        if (!shouldRewrite)
+        {
+            _garbageAtLastReclaim = afterFlush;
+            return true;
+        }
+
+        var isFinished = replica.Files.Store.ReclaimSpace(options.FreeBytes, isLow, stop);
+        _garbageAtLastReclaim = isFinished ? garbage : afterFlush;
         return isFinished;
     }
 

@@ -12,6 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// For example, n1 writes up to position 500 and reports that to n2. It is then restarted from a disk snapshot that
 /// ends at 400. The response to its greeting carries 500, so n1 learns of the loss before it serves a read.
+/// <para>After a start, the node trusts its folder in two steps:</para>
+/// <list type="number">
+/// <item>Requests wait until the first witness has responded, but at most for a second.</item>
+/// <item>Another witness may still know of a later write. So <see cref="MayBeRolledBack"/> stays true until all have
+/// responded.</item>
+/// </list>
 /// </remarks>
 internal sealed class Witnesses(
     string self,
@@ -27,7 +33,7 @@ internal sealed class Witnesses(
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Completes when requests no longer wait for the greeting.</summary>
-    private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _requestsReleased = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>For each witness that has responded since the start, the last mark that it was sent.</summary>
     private readonly ConcurrentDictionary<string, FolderMark> _sentMarks = new(StringComparer.Ordinal);
@@ -36,9 +42,9 @@ internal sealed class Witnesses(
     private volatile bool _haveAllResponded;
 
     /// <summary>
-    /// Whether a rollback is not ruled out yet: the folder existed before this process, and some witness has not
-    /// responded since the start. That witness may be the only one that knows of a lost write. Requests don't wait for
-    /// it. But meanwhile this node writes under a temporary writer id, so that it replaces no version that it has lost.
+    /// Whether the folder existed before this process, and some witness has not responded since the start. Meanwhile
+    /// <c>LeaderlessRows</c> writes under a temporary writer id. With the usual id, a new version of a row would
+    /// replace this node's earlier ones, including any that a rollback has made it forget.
     /// </summary>
     public bool MayBeRolledBack
     {
@@ -63,27 +69,32 @@ internal sealed class Witnesses(
     private IEnumerable<string> WitnessNodes => gossip.MemberNames.Where(node => node != self).Take(MaxWitnesses);
 
     /// <summary>
-    /// Whether the folder can't be trusted before another member has responded. <c>IsUnconfirmed</c>: it is older than
-    /// this process, and no frame has arrived yet. <c>FormerHistory</c>: it is from before a recovery of the cluster,
-    /// and only another member can say which of its tables remain.
+    /// Whether the folder can't be trusted before another member has responded. It is unconfirmed if it is older than
+    /// this process, and no frame has arrived yet.
     /// </summary>
-    private bool NeedsGreeting => gossip.IsUnconfirmed || gossip.FormerHistory is not null;
+    private bool NeedsGreeting => gossip.IsUnconfirmed || IsFolderFromBeforeRecovery;
+
+    /// <summary>
+    /// A folder from before a recovery of the cluster is unusable until another member has said which of its tables
+    /// remain, and <see cref="FolderGuard"/> has dropped the rest.
+    /// </summary>
+    private bool IsFolderFromBeforeRecovery => gossip.FormerHistory is not null;
 
     /// <summary>
     /// Delays a request after the start, until a witness has had the chance to reveal a rollback, or none is reachable.
     /// </summary>
     public async ValueTask WaitForGreetingAsync(CancellationToken cancellation)
     {
-        if (!_greeted.Task.IsCompleted && NeedsGreeting)
+        if (!_requestsReleased.Task.IsCompleted && NeedsGreeting)
         {
-            await _greeted
+            await _requestsReleased
                 .Task.WaitAsync(_timeout, time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
             // After one timeout, later requests don't wait again. A cancelled request may not have waited that long.
             if (!cancellation.IsCancellationRequested)
             {
-                _greeted.TrySetResult();
+                _requestsReleased.TrySetResult();
             }
         }
     }
@@ -102,11 +113,10 @@ internal sealed class Witnesses(
             }
         }
 
-        // A folder from before a recovery is not usable until FolderGuard has dropped the tables that the recovered
-        // cluster lacks. ReplicaMaintenance then calls this again, and that call releases the requests.
-        if (gossip.FormerHistory is null)
+        // For a folder from before a recovery, ReplicaMaintenance calls this again once the folder is usable.
+        if (!IsFolderFromBeforeRecovery)
         {
-            _greeted.TrySetResult();
+            _requestsReleased.TrySetResult();
         }
     }
 
