@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -15,7 +14,11 @@ internal sealed record Obstacle(string Node, string Why);
 /// <c>PartitionMover</c> calls <see cref="RefreshAsync"/> in each round, and so do the operators' commands that need
 /// fresh responses. Thread-safe.
 /// </summary>
-internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer server)
+/// <remarks>
+/// A placed table is split into partitions, and its layout lists the disks that own each. A disk's id is random, and
+/// changes when the member loses its rows. DiskMonitor.Settings.cs turns the responses into the planner's input.
+/// </remarks>
+internal sealed partial class DiskMonitor(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>A member that takes longer to respond is listed in <see cref="Obstacles"/>.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
@@ -49,14 +52,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
             foreach (var node in all)
             {
-                // A member counts as silent by the time since RespondedAt. If this node has not been polling it, as
-                // when it has just become the leader, start that time now. Otherwise every member would seem silent at
-                // once.
-                if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
-                {
-                    _members[node] = member = new PollState { RespondedAt = services.Time.GetTimestamp() };
-                }
-
+                var member = CurrentStateOf(node);
                 var isFirstPoll = member.PolledAt == 0;
                 var isDue = isUrgent || isFirstPoll || Age(member.PolledAt) >= _pollInterval;
                 // A member gets one poll at a time, so that the requests to a silent one don't pile up.
@@ -122,75 +118,18 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     }
 
     /// <summary>
-    /// Returns a copy of the placement settings with what the members have reported, and writes nothing. A reported
-    /// zone or weight is only the initial value, so it never replaces one that an operator has set since.
+    /// Returns a member's state, which starts afresh if this node has not been polling it. Otherwise a node that has
+    /// just become the leader would find that all members have been silent for a long time. Called under the lock.
     /// </summary>
-    public PlacementSettings WithReports(PlacementSettings settings)
+    private PollState CurrentStateOf(string node)
     {
-        var all = services.Gossip.MemberNames;
-        var former = settings.Members.Keys.Except(all).ToList();
-        if (former.Count > 0 && !AwaitsMembersAfterRecovery(settings))
+        if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
         {
-            settings = settings with { Members = settings.Members.RemoveRange(former) };
+            _members[node] = member = new PollState { RespondedAt = services.Time.GetTimestamp() };
         }
 
-        var storesIsFull = AllMembersKnowFullFlag();
-        foreach (var node in all)
-        {
-            if (LastReplyOf(node) is { } reported)
-            {
-                settings = settings.With(node, Combine(node, settings.Of(node), reported, storesIsFull));
-            }
-        }
-
-        return settings;
+        return member;
     }
-
-    private MemberPlacement Combine(string node, MemberPlacement stored, DiskReply reported, bool storesIsFull)
-    {
-        var before = HasRejoined(stored, reported) ? new MemberPlacement() : stored;
-        return before with
-        {
-            Disk = reported.Id,
-            Zone = before.Zone ?? reported.Zone,
-            Weight = before.Weight ?? reported.Weight,
-            IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
-        };
-    }
-
-    /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
-    private bool AllMembersKnowFullFlag() => Writable.At(services.Layouts.Rows.StateVersion).FullDisks;
-
-    /// <summary>
-    /// Whether a member was removed and has joined again under the same name. Its removal set <c>IsLeaving</c> and the
-    /// weight 0, which must not apply to the new member. The sign is that it now reports another disk. Its first report
-    /// of a disk is no such sign.
-    /// </summary>
-    private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
-        stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != Disk.UnknownId;
-
-    /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
-    public List<Candidate> Candidates(PlacementSettings settings) =>
-        [
-            .. services
-                .Gossip.MemberNames.Select(settings.CandidateOf)
-                .Select(member => member with { AcceptsPartitions = AcceptsPartitions(member.Disk) }),
-        ];
-
-    private bool AcceptsPartitions(Disk disk) =>
-        LastReplyOf(disk.Node) is { IsLow: false } && IsResponding(disk) && !MoveLimits.IsFull(disk);
-
-    /// <summary>
-    /// Whether absent members must stay in the settings. A recovery starts a new epoch with only one member. The others
-    /// then rejoin, and must keep their zones and weights. That lasts while a table's layout is from an earlier epoch,
-    /// and no operator has resumed the moves in the current one (<c>ResumedIn</c>).
-    /// </summary>
-    private bool AwaitsMembersAfterRecovery(PlacementSettings settings) =>
-        services.Options.Epoch > 1
-        && settings.ResumedIn < services.Options.Epoch
-        && services.Tables.Placed.Any(table =>
-            services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch)
-        );
 
     private bool IsOverdue(PollState member) => !member.Poll.IsCompleted && Age(member.PolledAt) >= ResponseTimeout;
 
@@ -198,21 +137,20 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>Polls one member, and stores its reply or the failure.</summary>
     /// <remarks>
-    /// A poll also collects layouts (the lists of each partition's owners), because after a recovery a member may have
-    /// a newer one than the log. That takes no code here: any request that names a placed table makes the receiver
-    /// return its layout if that is newer, and <see cref="LayoutCache"/> keeps it.
+    /// A poll also collects layouts, because after a recovery a member's disk may have a newer one than the log. That
+    /// is a side effect of naming a table in any request: the receiver returns its layout of that table if it is newer,
+    /// and <see cref="LayoutCache"/> adopts it. The tables take turns, so a poll costs the same however many there are.
     /// </remarks>
     private async Task PollAsync(string node, PollState member)
     {
         try
         {
-            // The tables take turns, so that a poll costs the same however many there are.
             var tables = services.Tables.Placed;
             IReadOnlyList<Table> nextTable = tables.Count == 0 ? [] : [tables[(int)(member.Polls++ % tables.Count)]];
             var reply = await RequestDiskAsync(node, nextTable);
             if (reply is not null && tables.Count > 1 && MayHaveNewerLayouts(member, reply))
             {
-                // Collect all layouts before the disk counts as responding.
+                // Name all tables, so that no move is planned from an old layout once this disk counts as responding.
                 reply = await RequestDiskAsync(node, tables);
             }
 
@@ -229,7 +167,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         }
     }
 
-    /// <summary>Whether the disk is new or back after a failed poll, or a recovery still awaits its members.</summary>
+    /// <summary>
+    /// Whether the disk is new, or is back after a failed poll, or the members are still rejoining after a recovery.
+    /// </summary>
     private bool MayHaveNewerLayouts(PollState member, DiskReply reply) =>
         reply.Id != member.Reply?.Id || AwaitsMembersAfterRecovery(services.Layouts.Settings);
 

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// removes the rows here once all owners have them. The replica set lists the owners, each with the id of the disk to
 /// which the partition is assigned, and its <c>Version</c> rises when they change. A subset of the owners is a bit mask
 /// over their indexes.
+/// <para>
+/// A hinted row may be older than a delete, and must not arrive after the delete's tombstone is gone. The generation
+/// prevents that: a counter that rises with each sweep of tombstones. Owners reject a row that was read in too old a
+/// generation, and a sweep waits if some node has had hinted rows in a recent one.
+/// </para>
 /// </content>
 internal sealed partial class HintedRowDelivery
 {
@@ -63,6 +68,8 @@ internal sealed partial class HintedRowDelivery
     )
     {
         Invariant.Holds(!replicaSet.IncludesThisNode, "an owner never delivers its own partition as hinted rows");
+
+        // The indexes of the reached owners.
         var targets = Enumerable
             .Range(0, replicaSet.Nodes.Length)
             .Where(ownerIndex => (reached & (1ul << ownerIndex)) != 0);
@@ -70,8 +77,7 @@ internal sealed partial class HintedRowDelivery
         var remaining = StorageKeyRange.Of(partition);
         while (!remaining.IsEmpty && services.ReplicasOf(partition).Version == replicaSet.Version)
         {
-            // Each write names the generation (the counter of tombstone sweeps) from before its row was read. An owner
-            // rejects one that is too old, because the row may have been deleted and its tombstone removed since.
+            // Note the generation before the rows are read. Each write names it, and is rejected if that is too old.
             var generation = services.Gossip.State.Generation;
             var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
@@ -127,11 +133,7 @@ internal sealed partial class HintedRowDelivery
             return false;
         }
 
-        // The responses may have reported a loss: while this node was away, an operator has let a table continue
-        // without its disk (--accept-loss). These rows must then not be sent: clients may have deleted them since.
-        var hasUnhandledLoss = services.Abandoned.BlocksAny;
-        var hasLearnedOfLossMeanwhile = !lossesBefore.Equals(services.Gossip.State.Losses);
-        if (hasUnhandledLoss || hasLearnedOfLossMeanwhile)
+        if (MayBeAbandoned())
         {
             return false;
         }
@@ -141,6 +143,15 @@ internal sealed partial class HintedRowDelivery
         var stored = await services.Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
         return stored is not null && AreFromExpectedDisk(stored);
+
+        // While this node was away, an operator may have let a table continue without its disk (--accept-loss). Clients
+        // may have deleted these rows since, so they must not be sent. Every response brings the list of such losses.
+        bool MayBeAbandoned()
+        {
+            var hasUnhandledLoss = services.Abandoned.BlocksAny;
+            var hasLearnedOfLossMeanwhile = !lossesBefore.Equals(services.Gossip.State.Losses);
+            return hasUnhandledLoss || hasLearnedOfLossMeanwhile;
+        }
 
         // An owner that responds with another disk than the layout names has lost its rows, and does not count.
         bool AreFromExpectedDisk(ReplicaResponse[] responses) =>
@@ -164,11 +175,9 @@ internal sealed partial class HintedRowDelivery
         // crash it would serve the partition again, without the rows.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition));
 
-        // Record the removal before it happens. That stores two things for the partition:
-        // - A new writer id for this node. Each write replaces all earlier ones with the same id, so under the old id
-        //   its next write would replace the removed versions without having seen them.
-        // - The current generation, say 7, as the last one in which this node had hinted rows. Tombstone sweeps ask for
-        //   it, because a hinted row that is still in flight could bring a deleted one back.
+        // First record the removal. That stores the current generation, say 7, as the last in which this node had
+        // hinted rows of the partition. It also gives this node a new writer id there: a write replaces all earlier
+        // versions with the same id, so under the old id the next would replace the removed ones without seeing them.
         await replica.Identity.RecordRemovalAsync(partition, generation);
         await replica.ApplyAsync([
             .. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored))),

@@ -11,10 +11,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, A, B and C own a partition, and D has stored a write for C. While C is down, D sends the row to A and B
 /// and keeps it: a partial delivery. Once C responds, D sends the row to all three, and removes it.
 /// <para>
-/// <c>ReplicaMaintenance</c> starts a pass whenever <see cref="IsDue"/>. Usually there are no hinted rows, so looking
-/// for them must be cheap. One rule does that: what was found empty is not searched again until it is written (its
-/// write counter rises) or gets other owners. The rule is applied to all tables together, then to each table, and then
-/// to each partition. HintedRowDelivery.Sending.cs delivers one partition.
+/// <c>ReplicaMaintenance</c> starts a pass whenever <see cref="IsDue"/>. A pass walks the tables and their partitions,
+/// and HintedRowDelivery.Sending.cs delivers each partition that has hinted rows.
+/// </para>
+/// <para>
+/// Usually there are none, so the search must be cheap. A pass therefore skips whatever it last found without hinted
+/// rows, as long as nothing has happened that could add some. It notices writes by the replica's write counters:
+/// <list type="bullet">
+/// <item>No pass starts until some placed table is written, or the tables, owners or members change.</item>
+/// <item>A table is skipped until it is written, or its partitions get other owners.</item>
+/// <item>A partition of which this node had no rows at all is skipped until it is written.</item>
+/// </list>
 /// </para>
 /// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)
@@ -59,21 +66,9 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         var areAllEmpty = true;
         foreach (var table in services.Tables.Placed)
         {
-            if (!_tables.TryGetValue(table.Created, out var state))
-            {
-                _tables[table.Created] = state = new TableState();
-            }
-
-            // Skip a table that had no hinted rows, and has neither other owners nor new writes since.
-            var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCounts.Of(table.Created));
-            if (tableInputs != state.InputsWhenEmpty)
-            {
-                var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop);
-                var isEmpty = remainingInTable == 0 && !isBlocked;
-                state.InputsWhenEmpty = isEmpty ? tableInputs : null;
-                remaining += remainingInTable;
-                areAllEmpty &= isEmpty;
-            }
+            var (remainingInTable, isEmpty) = await VisitTableAsync(replica, table, probes, stop);
+            remaining += remainingInTable;
+            areAllEmpty &= isEmpty;
         }
 
         _remainingPartitions = remaining;
@@ -82,6 +77,33 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         {
             _tables.Remove(gone);
         }
+    }
+
+    /// <summary>Delivers a table's hinted rows, unless it had none and has not changed since.</summary>
+    /// <returns>How many partitions still have some, and whether the table is known to have none.</returns>
+    private async ValueTask<(int Remaining, bool IsEmpty)> VisitTableAsync(
+        LocalReplica replica,
+        Table table,
+        Dictionary<string, Task<ReplicaResponse?>> probes,
+        CancellationToken stop
+    )
+    {
+        // A table's id is the revision that created it, and its layout lists the owners of its partitions.
+        if (!_tables.TryGetValue(table.Created, out var state))
+        {
+            _tables[table.Created] = state = new TableState();
+        }
+
+        var inputs = (services.Layouts.Of(table.Created), replica.WriteCounts.Of(table.Created));
+        if (inputs == state.InputsWhenEmpty)
+        {
+            return (Remaining: 0, IsEmpty: true);
+        }
+
+        var (remaining, isBlocked) = await DeliverTableAsync(table, state, probes, stop);
+        var isEmpty = remaining == 0 && !isBlocked;
+        state.InputsWhenEmpty = isEmpty ? inputs : null;
+        return (remaining, isEmpty);
     }
 
     /// <summary>Delivers the hinted rows of one table.</summary>
@@ -105,8 +127,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
                 continue;
             }
 
-            // If the table has continued without this disk (--accept-loss), its rows may have been deleted meanwhile,
-            // and must not be sent.
+            // A table is blocked if an operator has let it continue without this node's disk (--accept-loss). Clients
+            // may have deleted the rows since, so they must not be sent.
             if (services.Abandoned.Blocks(table.Created))
             {
                 return (remaining, IsBlocked: true);

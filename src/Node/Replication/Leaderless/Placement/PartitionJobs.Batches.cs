@@ -9,12 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// table that arrive together form a batch, which:
 /// <list type="number">
 /// <item>waits for one of the <c>_permits</c> that limit the concurrent jobs, and meanwhile accepts more fills;</item>
-/// <item>stores the table's layout (the owners of its partitions), and leaves out the moves that have ended
-/// meanwhile;</item>
-/// <item>for each source, sends one fence (the layout with the moves), and compares many partitions per page.</item>
+/// <item>stores the table's layout (the owners of its partitions) on this node's disk;</item>
+/// <item>compares many partitions with a source in each request, one source after the other.</item>
 /// </list>
-/// Each fill's job in PartitionJobs.cs waits for its batch. If that has not filled its partition, as when it is too
-/// large, the job then does so alone.
+/// For example, the partitions 1, 2 and 3 all come from A and B. All three are compared with A, but with B only 1 and 2
+/// finish, because 3 is too large. The batch reports 1 and 2 as <c>Filled</c>, and the job of 3 then runs alone.
 /// </content>
 internal sealed partial class PartitionJobs
 {
@@ -25,7 +24,7 @@ internal sealed partial class PartitionJobs
     private readonly Dictionary<long, FillBatch> _openBatches = [];
 
     /// <summary>Adds a fill to its table's open batch, or starts one. Called under the lock.</summary>
-    private FillBatch AddToBatch(Fill fill)
+    private FillBatch AddToBatch(JobRequest fill)
     {
         var table = StorageKeys.TableOf(fill.Partition);
 
@@ -71,7 +70,8 @@ internal sealed partial class PartitionJobs
     {
         await services.Layouts.PersistAsync(table);
 
-        // A comparison of several partitions needs them in ascending order, and each only once.
+        // Leave out the moves that have ended meanwhile. A comparison of several partitions needs them in ascending
+        // order, and each only once.
         var moves = batch
             .Fills.Select(fill => new Move(fill, services.ReplicasOf(fill.Partition)))
             .Where(move => IsStillMovingHere(move.ReplicaSet, move.Fill.Ticket))
@@ -115,8 +115,8 @@ internal sealed partial class PartitionJobs
             return 0;
         }
 
-        // RunSmallAsync compares one page, and returns how many of the first partitions that has finished. It finishes
-        // none if a partition no longer has the listed version of its replica set.
+        // RunSmallAsync compares one page (as many rows as fit into a request), and returns how many partitions from
+        // the start of the list that has finished. The versions let it notice a change of the owners, and stop.
         var remaining = moves.ConvertAll(move => (move.Fill.Partition, move.ReplicaSet.Version));
 
         // These pages follow each other, so with a long round trip, a second one is slower than separate jobs.
@@ -137,14 +137,13 @@ internal sealed partial class PartitionJobs
         return moves.Count - remaining.Count;
     }
 
-    /// <summary>A fill that the leader has requested.</summary>
-    /// <param name="Partition">The partition's id.</param>
-    /// <param name="Ticket">Identifies the move: the version of the layout in which it started.</param>
-    /// <param name="SourceMask">The sources, as a bit mask over their indexes in the replica set.</param>
-    private sealed record Fill(long Partition, long Ticket, ulong SourceMask);
-
-    /// <summary>A fill, with its partition's owners.</summary>
-    private sealed record Move(Fill Fill, ReplicaSet ReplicaSet)
+    /// <summary>A partition that is moving to this node.</summary>
+    /// <param name="Fill">
+    /// The leader's request. Its <c>Ticket</c> identifies the move, and its <c>SourceMask</c> has a bit for each
+    /// source, at that owner's index in the replica set.
+    /// </param>
+    /// <param name="ReplicaSet">The partition's current and next owners.</param>
+    private sealed record Move(JobRequest Fill, ReplicaSet ReplicaSet)
     {
         /// <summary>The other disks that it must be compared with.</summary>
         public Disk[] Sources { get; } =
@@ -159,7 +158,7 @@ internal sealed partial class PartitionJobs
     /// <summary>The fills of one table that run together, and the task that runs them.</summary>
     private sealed class FillBatch
     {
-        public List<Fill> Fills { get; } = [];
+        public List<JobRequest> Fills { get; } = [];
 
         public Task Work { get; set; } = Task.CompletedTask;
 

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -14,8 +13,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and C. D starts the job, and responds at once without a result. It gives the same response to the leader's next
 /// requests, until it has compared the partition with all three sources, and so has their rows.
 /// <para>
-/// Small partitions are slow to fill one by one. So a fill first joins a <c>FillBatch</c> (PartitionJobs.Batches.cs),
-/// which fetches many together, and lists those that it has finished in <c>Filled</c>. The others then run alone.
+/// This file starts the jobs, and keeps their results. PartitionJobs.Comparing.cs does the work for one partition.
+/// Small partitions are slow to fill one by one, so a fill first joins a batch (PartitionJobs.Batches.cs).
 /// </para>
 /// </remarks>
 internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
@@ -28,14 +27,22 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     private const int MaxConcurrentJobs = 4;
 
     /// <summary>
-    /// The limit for jobs with an owner that is a long round trip away. They mostly wait, and the
-    /// <see cref="PageWindow"/> limits their memory. It is below the number of moves that the leader starts at once, so
-    /// that the link still has work while the leader commits the finished ones.
+    /// The limit for jobs with an owner that is a long round trip away. Those mostly wait, so more may run: 20. The
+    /// leader starts 32 moves at once, so some are left to keep the link busy while it commits the finished ones.
     /// </summary>
     private const int MaxDistantJobs = MoveLimits.Maximum * 5 / 8;
 
     /// <summary>A failed job is started again at most this often, however fast the other node polls.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The result of a job that has succeeded, without any counts.</summary>
+    private static readonly ComparisonResult _emptyResult = new(
+        Rows: 0,
+        Fetched: 0,
+        Sent: 0,
+        IsFinished: true,
+        Completeness.Complete
+    );
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _permits = new(MaxConcurrentJobs);
@@ -64,34 +71,34 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     /// </summary>
     public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
-        // The result's other two fields are constant: only a finished job has a result, and the partitions of a placed
-        // table always report Complete.
         var bytes = response.Record.Span;
-        return bytes.IsEmpty
-            ? null
-            : new ComparisonResult(
-                Rows: BitConverter.ToInt64(bytes),
-                Fetched: BitConverter.ToInt64(bytes[FetchedOffset..]),
-                Sent: BitConverter.ToInt64(bytes[SentOffset..]),
-                IsFinished: true,
-                Completeness.Complete
-            )
-            {
-                IsOneWay = bytes[IsOneWayOffset] == 1,
-            };
+        if (bytes.IsEmpty)
+        {
+            return null;
+        }
+
+        return _emptyResult with
+        {
+            Rows = BitConverter.ToInt64(bytes),
+            Fetched = BitConverter.ToInt64(bytes[FetchedOffset..]),
+            Sent = BitConverter.ToInt64(bytes[SentOffset..]),
+            IsOneWay = bytes[IsOneWayOffset] == 1,
+        };
     }
 
     /// <summary>Starts a job unless it is running, and returns its result if it has one.</summary>
     public ReplicaResponse Respond(in ReplicaRequest request)
     {
-        var kind = request.Kind;
-        var partition = StorageKeys.PartitionOf(request.StorageKey);
-        var ticket = (long)request.Argument;
-        var sources = BitConverter.ToUInt64(request.Record.Span);
+        var requested = new JobRequest(
+            request.Kind,
+            StorageKeys.PartitionOf(request.StorageKey),
+            Ticket: (long)request.Argument,
+            SourceMask: BitConverter.ToUInt64(request.Record.Span)
+        );
         lock (_gate)
         {
-            var job = _jobs.GetValueOrDefault((kind, partition));
-            var isSameJob = job?.Ticket == ticket;
+            var job = _jobs.GetValueOrDefault((requested.Kind, requested.Partition));
+            var isSameJob = job?.Ticket == requested.Ticket;
             if (isSameJob && job is { Work.IsCompleted: true, Result: { } done })
             {
                 return ResponseOf(done);
@@ -101,7 +108,7 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
             var isDue = !isSameJob || IsRetryDue(job!);
             if (isDue && !_stopping.IsCancellationRequested)
             {
-                Start(kind, partition, ticket, sources);
+                Start(requested);
             }
 
             // An empty response means that the job is not finished.
@@ -141,16 +148,15 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay;
 
     /// <summary>Starts a job, which replaces the partition's last one of that kind. Called under the lock.</summary>
-    private void Start(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
+    private void Start(JobRequest request)
     {
-        var job = new Job(ticket, services.Time.GetTimestamp());
-        _jobs[(kind, partition)] = job;
+        var job = new Job(request.Ticket, services.Time.GetTimestamp());
+        _jobs[(request.Kind, request.Partition)] = job;
 
-        // A fill first joins a batch, which fetches many small partitions together. A repair has none.
-        var batch = kind == ReplicaRequestKind.Fill ? AddToBatch(new Fill(partition, ticket, sources)) : null;
+        var batch = request.Kind == ReplicaRequestKind.Fill ? AddToBatch(request) : null;
         job.Work = BackgroundTasks.QueueJobAsync(
             "partition transfer",
-            async () => job.Result = await RunAsync(kind, partition, ticket, sources, batch)
+            async () => job.Result = await RunAsync(request, batch)
         );
 
         // Remove the ended jobs only when the list is about to grow, so that starting thousands takes linear time.
@@ -166,40 +172,22 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     /// Runs a job; null if it has failed, or the node is stopping. A fill first waits for its batch, and runs alone
     /// only if that has not fetched its partition.
     /// </summary>
-    private async Task<ComparisonResult?> RunAsync(
-        ReplicaRequestKind kind,
-        long partition,
-        long ticket,
-        ulong sources,
-        FillBatch? batch
-    )
+    private async Task<ComparisonResult?> RunAsync(JobRequest request, FillBatch? batch)
     {
         try
         {
             if (batch is not null)
             {
                 await batch.Work;
-                if (batch.Filled.Contains((partition, ticket)))
+                if (batch.Filled.Contains((request.Partition, request.Ticket)))
                 {
                     // The leader needs no counts of a fill.
                     services.Metrics.Moved.Add();
-                    return new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
+                    return _emptyResult;
                 }
             }
 
-            var isDistant = services.ReplicasOf(partition).Nodes.Any(node => services.Peers.WindowTo(node).IsLinkLong);
-            var permits = isDistant ? _distantPermits : _permits;
-            await permits.WaitAsync(_stopping.Token);
-            try
-            {
-                return kind == ReplicaRequestKind.Fill
-                    ? await FillAsync(partition, ticket, sources)
-                    : await RepairAsync(partition, sources);
-            }
-            finally
-            {
-                permits.Release();
-            }
+            return await RunAloneAsync(request);
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
@@ -207,111 +195,27 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         }
     }
 
-    /// <summary>
-    /// Fetches a partition's rows for a move; null if that fails, or the move has ended.
-    /// </summary>
-    /// <remarks>
-    /// Clients keep writing, so <see cref="CompareAsync"/> fences each source before it reads it: the source stores the
-    /// layout with the move, and finishes its pending writes. A write from before the fence is then among the fetched
-    /// rows. The response to a later one reports the move, so its coordinator repeats it with the new owners.
-    /// </remarks>
-    private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
+    /// <summary>Waits until the limit of concurrent jobs allows it, and then fills or repairs one partition.</summary>
+    private async Task<ComparisonResult?> RunAloneAsync(JobRequest request)
     {
-        // This node stores the layout with the move too, before it fetches any row.
-        await services.Layouts.PersistAsync(StorageKeys.TableOf(partition));
-        var replicaSet = services.ReplicasOf(partition);
-
-        var result = IsStillMovingHere(replicaSet, layoutVersion)
-            ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit)
-            : null;
-        services.Metrics.Moved.Add(result is null ? 0 : 1);
-        return result;
+        var (kind, partition, ticket, sources) = request;
+        var isDistant = services.ReplicasOf(partition).Nodes.Any(node => services.Peers.WindowTo(node).IsLinkLong);
+        var permits = isDistant ? _distantPermits : _permits;
+        await permits.WaitAsync(_stopping.Token);
+        try
+        {
+            return kind == ReplicaRequestKind.Fill
+                ? await FillAsync(partition, ticket, sources)
+                : await RepairAsync(partition, sources);
+        }
+        finally
+        {
+            permits.Release();
+        }
     }
 
-    /// <summary>
-    /// Whether the move that started in <paramref name="layoutVersion"/> is still running, and includes this node. A
-    /// replica set has the version of the last layout that changed its partition.
-    /// </summary>
-    private static bool IsStillMovingHere(ReplicaSet replicaSet, long layoutVersion) =>
-        replicaSet.Version == layoutVersion && replicaSet.IncludesThisNode;
-
-    /// <summary>
-    /// Compares a partition with its other owners until all have the same rows; null if one does not respond.
-    /// </summary>
-    private async Task<ComparisonResult?> RepairAsync(long partition, ulong sources)
-    {
-        var replicaSet = services.ReplicasOf(partition);
-        var first = await CompareAsync(partition, replicaSet, sources, rateLimit: null);
-
-        // The comparison has failed (null), or found nothing that this node could pass on.
-        if (first is not { Fetched: > 0 })
-        {
-            return first;
-        }
-
-        // The owners are compared one after the other. So the first may lack rows that were fetched from the last,
-        // and a second pass sends it those.
-        if (await CompareAsync(partition, replicaSet, sources, rateLimit: null) is not { } second)
-        {
-            return null;
-        }
-
-        // Both passes cover the same rows, so only the fetched and the sent ones are added up.
-        return first.Value.Plus(second) with
-        {
-            Rows = second.Rows,
-        };
-    }
-
-    /// <summary>
-    /// Fences each owner in the mask <paramref name="sources"/> with this node's layout, and exchanges the rows that
-    /// differ with it. Returns null if one does not respond with the disk that the layout names, or the owners change.
-    /// </summary>
-    private async Task<ComparisonResult?> CompareAsync(
-        long partition,
-        ReplicaSet replicaSet,
-        ulong sources,
-        TokenBucket? rateLimit
-    )
-    {
-        var total = new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
-        var stop = _stopping.Token;
-        foreach (var (at, node) in replicaSet.Nodes.Index())
-        {
-            var isSource = (sources & (1ul << at)) != 0;
-            if (!isSource || at == replicaSet.LocalIndex)
-            {
-                continue;
-            }
-
-            var fence = services.Layouts.FenceRequest(StorageKeys.TableOf(partition));
-            var responses = await services.Peers.RequestAllAsync(node, [fence], stop);
-            if (responses is not [var fenced] || !replicaSet.IsFromExpectedDisk(at, fenced))
-            {
-                return null;
-            }
-
-            // The comparison ends unfinished if that node gets another disk, or the partition gets other owners.
-            var comparison = new ReplicaComparison(services, node, rateLimit)
-            {
-                Disk = fenced.Disk,
-                ReplicaSetVersion = replicaSet.Version,
-            };
-            var result = await comparison.RunAsync(partition, stop);
-            if (!result.IsFinished)
-            {
-                return null;
-            }
-
-            // Each comparison covers the same rows, so their number is not added up.
-            total = total.Plus(result) with
-            {
-                Rows = Math.Max(total.Rows, result.Rows),
-            };
-        }
-
-        return total;
-    }
+    /// <summary>The arguments of <see cref="Request"/>, as this node has received them.</summary>
+    private sealed record JobRequest(ReplicaRequestKind Kind, long Partition, long Ticket, ulong SourceMask);
 
     private sealed record Job(long Ticket, long StartedAt)
     {

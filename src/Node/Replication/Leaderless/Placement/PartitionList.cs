@@ -20,6 +20,7 @@ internal static class PartitionList
 {
     private const int BitmapOffset = 1;
     private const int BitmapLength = StorageKeys.MaxPartitions / 8;
+    private const int RangeEndOffset = BitmapOffset + BitmapLength;
 
     /// <summary>
     /// Builds the request for the partitions with the given numbers. Its key is the range's start. Its payload, in the
@@ -50,34 +51,14 @@ internal static class PartitionList
     public static ReplicaResponse Respond(LocalReplica replica, in ReplicaRequest request)
     {
         var table = StorageKeys.TableOf(request.StorageKey);
-        var payload = request.Record.ToArray();
-        var range = new StorageKeyRange(
-            From: Partitions.WithPartition(table, request.StorageKey),
-            To: payload[(BitmapOffset + BitmapLength)..],
-            Descending: payload[0] == 1
-        );
+        var (range, numbers) = ReadRequest(table, request);
+
         // The same key range in each requested partition. ReadByKey merges them in the order of the rows' keys.
-        var ranges = Enumerable
-            .Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
-            .Where(IsRequested)
+        var ranges = numbers
             .Select(number => WithinPartition(StorageKeys.Partition(table, number), range))
             .Select(part => (part.From, part.To));
-        var page = new ReplicaPage(
-            range,
-            replica.ReadByKey([.. ranges], ReplicaPage.MaxRows, ReplicaPage.MaxBytes, range.Descending)
-        );
-        var output = new ArrayBufferWriter<byte>();
-        // A page that has reached a limit may be followed by more rows.
-        var isComplete = page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes;
-        output.Write([isComplete ? (byte)1 : (byte)0]);
-        foreach (var row in page.Rows)
-        {
-            ReplicaDump.Write(output, row with { StorageKey = Partitions.WithPartition(table, row.StorageKey) });
-        }
-
-        return ReplicaResponse.WithRecord(output.WrittenMemory);
-
-        bool IsRequested(int number) => (payload[BitmapOffset + (number / 8)] & (1 << (number % 8))) != 0;
+        var rows = replica.ReadByKey([.. ranges], ReplicaPage.MaxRows, ReplicaPage.MaxBytes, range.Descending);
+        return WriteResponse(table, new ReplicaPage(range, rows));
     }
 
     /// <summary>Decodes a response. If it is not complete, the page ends at its last row.</summary>
@@ -114,6 +95,35 @@ internal static class PartitionList
             .Select(storageKey => Partitions.WithPartition(table, storageKey))
             .Order(KeysByBytes.Instance)
             .Take(ReplicaPage.MaxRows);
+    }
+
+    /// <summary>Decodes what <see cref="Request"/> wrote. An empty range needs no partitions.</summary>
+    private static (StorageKeyRange Range, IEnumerable<int> Numbers) ReadRequest(long table, in ReplicaRequest request)
+    {
+        var payload = request.Record.ToArray();
+        var range = new StorageKeyRange(
+            From: Partitions.WithPartition(table, request.StorageKey),
+            To: payload[RangeEndOffset..],
+            Descending: payload[0] == 1
+        );
+        return (range, Enumerable.Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions).Where(IsRequested));
+
+        bool IsRequested(int number) => (payload[BitmapOffset + (number / 8)] & (1 << (number % 8))) != 0;
+    }
+
+    private static ReplicaResponse WriteResponse(long table, ReplicaPage page)
+    {
+        var output = new ArrayBufferWriter<byte>();
+
+        // A page that has reached a limit may be followed by more rows.
+        var isComplete = page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes;
+        output.Write([isComplete ? (byte)1 : (byte)0]);
+        foreach (var row in page.Rows)
+        {
+            ReplicaDump.Write(output, row with { StorageKey = Partitions.WithPartition(table, row.StorageKey) });
+        }
+
+        return ReplicaResponse.WithRecord(output.WrittenMemory);
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -10,17 +11,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class PartitionMover
 {
     /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
-    /// <param name="current">The table's committed layout.</param>
+    /// <param name="committed">The table's committed layout.</param>
     /// <param name="layouts">
-    /// The layouts to commit next, by partition number. The caller has already ended the finished moves in them, and
-    /// this method adds the new ones.
+    /// The draft of the next layout, by partition number: a copy of the committed one, in which the caller has ended
+    /// the finished moves. This method adds the new ones.
     /// </param>
     /// <param name="members">The members, with their disks, zones and weights.</param>
     /// <param name="version">The version that the table's layout gets with that commit.</param>
     /// <returns>How many moves it has started.</returns>
     private static int StartMoves(
         Table table,
-        TableLayout current,
+        TableLayout committed,
         PartitionLayout[] layouts,
         MemberStates members,
         long version
@@ -34,17 +35,11 @@ internal sealed partial class PartitionMover
         // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
-        // If a full batch of moves has finished within one commit, and none is left, the partitions are small. Commits
-        // then take most of the time, so the next batch may be larger.
-        var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(current, layouts) >= MoveLimits.Maximum;
+        // If many moves have finished since the last commit, and none is left, the partitions must be small. The
+        // commits then take longer than the fetching, so more moves may start at once.
+        var areSmall = pendingMoves.Count == 0 && CountCompletedMoves(committed, layouts) >= MoveLimits.Maximum;
 
-        // The numbers of the partitions to move. Those with the fewest surviving disks come first. A disk survives as
-        // long as a member still has it.
-        var misplaced = Enumerable
-            .Range(0, layouts.Length)
-            .Where(number => !WasMoving(number) && !HasPlannedOwners(number))
-            .OrderBy(number => SurvivingDisks(layouts[number].Owners, members.Candidates).Count)
-            .ToList();
+        var misplaced = FindMisplaced(committed, layouts, plan, members);
         var started = 0;
         foreach (var number in misplaced.Where(HasCompletePlan))
         {
@@ -71,14 +66,32 @@ internal sealed partial class PartitionMover
 
         return started;
 
-        // This uses the committed layout. If a move has only just ended, that must be committed before the next starts.
-        bool WasMoving(int number) => current.Partitions[number].IsMoving;
-
-        bool HasPlannedOwners(int number) => plan[number].ToHashSet().SetEquals(layouts[number].Owners);
-
         // A partition waits while the planner has found too few owners for it. Replicas is the number that each should
         // get: the table's n, or less if too few members are to own any partitions.
         bool HasCompletePlan(int number) => plan[number].Length == planner.Replicas && planner.Replicas > 0;
+    }
+
+    /// <summary>
+    /// The numbers of the partitions whose owners differ from the plan. Those with the fewest surviving owners come
+    /// first. An owner survives as long as it is a member, and has not lost its disk.
+    /// </summary>
+    private static List<int> FindMisplaced(
+        TableLayout committed,
+        PartitionLayout[] layouts,
+        ImmutableArray<Disk>[] plan,
+        MemberStates members
+    )
+    {
+        return Enumerable
+            .Range(0, layouts.Length)
+            .Where(number => !WasMoving(number) && !HasPlannedOwners(number))
+            .OrderBy(number => SurvivingDisks(layouts[number].Owners, members.Candidates).Count)
+            .ToList();
+
+        // The end of a partition's move must be committed before its next move starts.
+        bool WasMoving(int number) => committed.Partitions[number].IsMoving;
+
+        bool HasPlannedOwners(int number) => plan[number].ToHashSet().SetEquals(layouts[number].Owners);
     }
 
     /// <summary>
@@ -118,9 +131,9 @@ internal sealed partial class PartitionMover
     }
 
     /// <summary>
-    /// How many moves may be pending for a fetcher. The limit is lowered for a disk that earlier moves have made low on
-    /// space. That does not apply if it already owns the partition, and so needs no more space. An owner fetches when n
-    /// is lowered, to get the writes that only the leaving owners have.
+    /// How many moves may be pending for a fetcher. A disk that earlier moves have made low on space has a lower limit.
+    /// That limit does not apply to a partition that the disk already owns, which needs no more space. (When a table's
+    /// number of replicas is lowered, the remaining owners fetch the writes that only the leaving ones have.)
     /// </summary>
     private static int MoveLimitOf(Disk disk, PartitionLayout move, MemberStates members, bool areSmall)
     {

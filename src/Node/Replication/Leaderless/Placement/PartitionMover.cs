@@ -40,7 +40,10 @@ internal sealed partial class PartitionMover(
     /// <summary>The <see cref="LayoutRow.Table"/> of a layout that a dropped table has left behind.</summary>
     private const long DroppedTable = 0;
 
+    /// <summary>The shortest time between rounds, and the longest that one waits for a poll of the members.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The time between a table's commits while moves run, and the longest time between rounds.</summary>
     private static readonly TimeSpan _betweenCommits = TimeSpan.FromSeconds(1);
 
     /// <summary>
@@ -50,17 +53,14 @@ internal sealed partial class PartitionMover(
     private readonly ConcurrentDictionary<long, long> _committedAt = [];
 
     /// <summary>
-    /// For each table, the input of the last round that found no move to start or to end: the version of its layout,
-    /// the revision of its definition, and the members with the placement settings. Planning is expensive, so the table
-    /// is not planned again until one of these changes, as when an operator resumes paused moves.
+    /// For each table, the inputs of the last round that found no move to start or to end. Planning is expensive, so
+    /// the table is not planned again until they change.
     /// </summary>
-    private readonly ConcurrentDictionary<
-        long,
-        (long Version, long Definition, MemberStates Members)
-    > _lastIdleInputs = [];
+    private readonly ConcurrentDictionary<long, PlanInputs> _lastIdleInputs = [];
 
     /// <summary>
-    /// The same shortcut for all tables together: the input of the last round, if that found all of them at rest.
+    /// The inputs of the last round if it found all tables at rest, and otherwise null. While they stay the same, a
+    /// round does not even read the layouts. <c>JobInputs</c> changes with any table, layout or setting.
     /// </summary>
     private (JobInputs Inputs, MemberStates Members)? _allAtRestWith;
 
@@ -98,6 +98,7 @@ internal sealed partial class PartitionMover(
             return 0;
         }
 
+        // Remove the layouts that dropped tables have left in the log, and collect the tables that need work.
         var tables = services.Tables.Placed.ToDictionary(table => table.Created);
         var pending = new List<(Table Table, LayoutRow Row)>();
         var layoutRows = services.Layouts.Rows.ReadLayouts();
@@ -171,10 +172,10 @@ internal sealed partial class PartitionMover(
     /// <summary>Whether a round with the same layout, definition and members has found no move to start.</summary>
     private bool HasNothingToStart(Table table, TableLayout current, MemberStates members) =>
         _lastIdleInputs.TryGetValue(table.Created, out var last)
-        && (last.Version, last.Definition) == (current.Version, table.Revision)
+        && (last.LayoutVersion, last.DefinitionRevision) == (current.Version, table.Revision)
         && last.Members.IsSameAs(members);
 
-    /// <summary>Finishes and starts the moves of one table, and commits the resulting layout.</summary>
+    /// <summary>Advances the moves of one table, unless a restore or a recovery must be dealt with first.</summary>
     /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
@@ -197,11 +198,28 @@ internal sealed partial class PartitionMover(
         var members = new MemberStates(settings, diskMonitor);
         if (settings.AwaitsResume(current, services.Options.Epoch))
         {
-            _lastIdleInputs[table.Created] = (current.Version, table.Revision, members);
+            _lastIdleInputs[table.Created] = new PlanInputs(current.Version, table.Revision, members);
             return false;
         }
 
-        // Change a copy of the partitions' layouts: first end moves, and then start new ones.
+        return await EndAndStartMovesAsync(table, row, current, members, settings.IsPaused, stop);
+    }
+
+    /// <summary>
+    /// Builds a table's next layout in a copy of the <paramref name="current"/> one: it first ends moves, and then
+    /// starts new ones. It commits that layout if anything has changed.
+    /// </summary>
+    /// <param name="isPaused">Whether an operator has paused the moves. The running ones still end.</param>
+    /// <returns>Whether to check again soon.</returns>
+    private async Task<bool> EndAndStartMovesAsync(
+        Table table,
+        LayoutRow row,
+        TableLayout current,
+        MemberStates members,
+        bool isPaused,
+        CancellationToken stop
+    )
+    {
         var version = current.NextVersion(services.Options.Epoch);
         var layouts = current.Partitions.ToArray();
         var ended = await FinishMovesAsync(table, layouts, members, version, stop);
@@ -210,13 +228,13 @@ internal sealed partial class PartitionMover(
             return true;
         }
 
-        // An operator's pause stops only new moves, so the running ones have still ended above.
-        var mayStart = !settings.IsPaused && (ended > 0 || !HasNothingToStart(table, current, members));
+        // A move that has ended may make room for another, so the table is then planned in any case.
+        var mayStart = !isPaused && (ended > 0 || !HasNothingToStart(table, current, members));
         var started = mayStart ? StartMoves(table, current, layouts, members, version) : 0;
         if (ended + started == 0)
         {
             // There is nothing to commit. Keep polling while new owners are still fetching rows.
-            _lastIdleInputs[table.Created] = (current.Version, table.Revision, members);
+            _lastIdleInputs[table.Created] = new PlanInputs(current.Version, table.Revision, members);
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
@@ -254,4 +272,7 @@ internal sealed partial class PartitionMover(
 
     [LoggerMessage(1914, LogLevel.Information, "moves partitions of {Table}: {Begun} begin, {Ended} end")]
     private static partial void LogMoves(ILogger logger, string table, int begun, int ended);
+
+    /// <summary>All that a table's plan depends on. The members include the settings, such as the pause.</summary>
+    private readonly record struct PlanInputs(long LayoutVersion, long DefinitionRevision, MemberStates Members);
 }

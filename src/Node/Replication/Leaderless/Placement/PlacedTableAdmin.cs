@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// the operators' commands in <see cref="ReplicaAdmin"/>. It also finds the disks that still respond, for
 /// <see cref="Placement.AcceptLossAsync"/>.
 /// </summary>
+/// <remarks>
+/// A table's layout names each partition's owners by node and disk id, and every response has the id of the disk that
+/// sent it. A node that has lost its rows has a new id, and is no owner until a move has refilled it.
+/// <c>server.RequestAsync</c> reaches any node, including this one, and returns null if a request fails.
+/// </remarks>
 internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>While comparisons run, every this many polls check that all owners still respond.</summary>
@@ -100,17 +105,24 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     }
 
     /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>
+    /// <remarks>
+    /// For example, a partition is on {A, B, C}, and A is down. B then compares it with C, as a background job
+    /// (<see cref="PartitionJobs"/>), and this node polls B for the result. A is reported as unfinished.
+    /// </remarks>
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
         var layout = services.Layouts.Of(table.Created);
 
-        // An owner runs a comparison as a background job, and keeps its result. The random ticket makes it start a new
-        // job for this command, instead of returning the result of an earlier one.
+        // A random ticket makes an owner start new jobs, instead of returning the results of an earlier command.
         var ticket = services.Options.Environment.NextId();
+
+        // The owners of each partition, by its number. A dropped table has no layout.
         var layouts = layout?.Partitions ?? [];
         var owners = layouts.SelectMany(partition => partition.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, owners, stop);
+
+        // A partition without any responding owner is grouped under the default disk, which runs no jobs.
         var numbersByFirstResponder = Enumerable
             .Range(0, layouts.Length)
             .ToLookup(number => layouts[number].Owners.FirstOrDefault(responding.Contains));
@@ -121,7 +133,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         {
             if (!responding.Contains(disk))
             {
-                // The default result counts as unfinished. It also reports the partitions of which no owner responds.
+                // The default result counts as unfinished.
                 return (disk.Node, default(ComparisonResult));
             }
 
@@ -160,8 +172,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     }
 
     /// <summary>
-    /// Returns those of some disks that respond. A member that responds with another disk does not count. The probe is
-    /// a fence request, which also gives the member this node's layout, so that both agree on the owners.
+    /// Returns those of some disks that respond. A member that responds with another disk does not count. The probe
+    /// also makes the member store this node's layout (a fence), so that both agree on the owners.
     /// </summary>
     public async Task<HashSet<Disk>> FindRespondingAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {

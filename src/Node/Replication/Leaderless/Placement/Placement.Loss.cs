@@ -14,7 +14,8 @@ internal sealed partial class Placement
 {
     /// <summary>
     /// For each partition that has lost its majority, makes the responding owners its only ones. A partition without
-    /// any starts empty on another member. The other owners are abandoned, and set their rows aside if they return.
+    /// any starts empty on another member. The other owners are abandoned, and move their rows to a file if they
+    /// return.
     /// </summary>
     /// <remarks>
     /// For example, B and C are gone. A partition on {A, B, C} continues on {A}, and ordinary moves add owners again.
@@ -23,9 +24,9 @@ internal sealed partial class Placement
     /// <returns>Whether that is committed; false if no member responds, or this node no longer leads.</returns>
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
-        // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So tell
-        // the replicas to leave a tombstone even for a delete that finds no row. The probes below carry that notice to
-        // them before the table accepts writes again. Which disks are lost is not known yet.
+        // A lost disk may return with a row that no other replica has, and that a client has deleted meanwhile. So from
+        // now on, a delete must leave a tombstone even if it finds no row. Gossip is the state that nodes exchange with
+        // every request, so the probes below tell the replicas that. Which disks are lost is not known yet.
         services.Gossip.ExpectReturningRows(losses: []);
 
         // Find the disks in the table's layout that still respond.
@@ -42,10 +43,18 @@ internal sealed partial class Placement
 
         respondingDisks.UnionWith(respondingMembers.Select(member => member.Disk));
 
-        // Commit the new layout. ChangeLayoutAsync calls the local function below to build it. That function also sets
-        // "losses", because they depend on the layout which is replaced.
+        // Commit the new layout. The callback runs again if the layout was changed concurrently, so it also lists the
+        // losses: the last list belongs to the layout that is committed.
         List<AcceptedLoss> losses = [];
-        var isCommitted = await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop);
+        var isCommitted = await ChangeLayoutAsync(
+            table,
+            (current, version) =>
+            {
+                losses = ListLosses(table, current, respondingDisks, version);
+                return WithoutLostOwners(current, version, respondingDisks, respondingMembers);
+            },
+            stop
+        );
         if (!isCommitted)
         {
             return false;
@@ -60,27 +69,32 @@ internal sealed partial class Placement
         }
 
         return true;
+    }
 
-        // Builds the layout with the next version, in which the affected partitions also stop moving. It runs again
-        // after a concurrent change of the layout, so the last list of losses is the committed one.
-        TableLayout BuildLayoutAndSetLosses(TableLayout current, long version)
+    /// <summary>
+    /// Builds the next layout. Each partition that has lost its majority keeps only responding disks, and stops moving.
+    /// </summary>
+    private static TableLayout WithoutLostOwners(
+        TableLayout current,
+        long version,
+        HashSet<Disk> respondingDisks,
+        List<Candidate> respondingMembers
+    )
+    {
+        var partitions = current.Partitions.ToArray();
+        for (var number = 0; number < partitions.Length; number++)
         {
-            losses = ListLosses(table, current, respondingDisks, version);
-            var partitions = current.Partitions.ToArray();
-            for (var number = 0; number < partitions.Length; number++)
+            if (HasLostMajority(partitions[number], respondingDisks))
             {
-                if (HasLostMajority(partitions[number], respondingDisks))
-                {
-                    var owners = RemainingOwners(partitions[number], number, respondingDisks, respondingMembers);
-                    partitions[number] = new PartitionLayout(version, owners, Next: []);
-                }
+                var owners = RemainingOwners(partitions[number], number, respondingDisks, respondingMembers);
+                partitions[number] = new PartitionLayout(version, owners, Next: []);
             }
-
-            return current with
-            {
-                Partitions = [.. partitions],
-            };
         }
+
+        return current with
+        {
+            Partitions = [.. partitions],
+        };
     }
 
     /// <summary>Polls all members now, and returns those that respond, with the disks that they report.</summary>

@@ -9,10 +9,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// This file reports and locates partitions. Placement.Planning.cs places a new table and sets zones and weights,
-/// Placement.Loss.cs accepts the loss of disks, and Placement.Backup.cs loads the rows of a backup.
+/// Placement.Loss.cs accepts the loss of disks, and Placement.Backup.cs loads the rows of a backup. The last two commit
+/// their layouts with <see cref="ChangeLayoutAsync"/>.
+/// <para>
 /// A table's id is <c>table.Created</c>, the revision that created it. A dropped table has no layout. An owner is a
 /// disk: a member's name with the id of its replica, so a member that has lost its data is no longer that owner.
 /// <c>diskMonitor</c> polls the members for those ids, their free space, and their weights (shares of the partitions).
+/// </para>
 /// </remarks>
 internal sealed partial class Placement(
     LeaderlessServices services,
@@ -143,8 +146,8 @@ internal sealed partial class Placement(
     public int MaxReplicasOf(Table table) => services.Layouts.Of(table.Created)?.MaxReplicas ?? 0;
 
     /// <summary>
-    /// Finds a row's partition, its owners, and the stand-ins that accept sloppy writes when those are down; null when
-    /// its table is dropped.
+    /// Finds a row's partition, its owners, and its stand-ins: the members that may store its writes while owners are
+    /// down. Returns null when its table is dropped.
     /// </summary>
     public (int Partition, PartitionLayout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
@@ -163,10 +166,12 @@ internal sealed partial class Placement(
     }
 
     /// <summary>
-    /// Finds a responding owner to which a write of a row can be forwarded. A node that is no owner could write the row
-    /// itself. But it would keep a copy only until the owners have it, and needs a new writer id after each such
-    /// removal. Every writer id stays in the row's version vector, which would grow. An owner keeps using one id.
+    /// Finds a responding owner to which this node can forward a write of a row that it does not own.
     /// </summary>
+    /// <remarks>
+    /// Forwarding keeps rows small. A row's version vector has an entry for each id that has ever written it. An owner
+    /// always writes under the same id, but any other node needs a new one each time it has handed its copy over.
+    /// </remarks>
     /// <returns>Null when this node is an owner, or none responds.</returns>
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
@@ -178,8 +183,16 @@ internal sealed partial class Placement(
             return null;
         }
 
-        // Probe the owners with a read that names no row, and needs a single response. As a sloppy read, it does not
-        // wait for owners that seem down.
+        // Both are bit masks over the nodes. Current leaves out those that own the partition only after its move.
+        var respondingOwners = await ProbeAsync(partition, owners, cancellation) & owners.Current;
+        return owners.Nodes.Where((_, index) => (respondingOwners & (1ul << index)) != 0).FirstOrDefault();
+    }
+
+    /// <summary>Probes a partition's owners until one responds, with a read that names no row.</summary>
+    /// <returns>The bit mask of those that have responded.</returns>
+    private async ValueTask<ulong> ProbeAsync(long partition, ReplicaSet owners, CancellationToken cancellation)
+    {
+        // A sloppy quorum does not wait for owners that seem down.
         var quorum = new Quorum(owners, Needed: 1, NeededNext: 0, IsSloppy: true);
         var round = new ReadRound(
             quorum,
@@ -193,9 +206,7 @@ internal sealed partial class Placement(
             await round.Task;
         }
 
-        // Both are bit masks over the nodes. Current leaves out those that own the partition only after its move.
-        var respondingOwners = round.Succeeded & owners.Current;
-        return owners.Nodes.Where((_, index) => (respondingOwners & (1ul << index)) != 0).FirstOrDefault();
+        return round.Succeeded;
     }
 
     /// <summary>

@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// them. <c>Quorums</c> turns to them after it has tried the owners, and <see cref="HintedRowDelivery"/> later delivers
 /// those rows to the owners.
 /// </summary>
+/// <remarks>
+/// For example, A, B and C own a partition, and B and C are down. A write with w=2 reaches A, and also goes to the
+/// stand-ins D and E. It succeeds once one of them has stored it. A later read that reaches too few owners asks D and E
+/// too. A <c>ReplicaSet</c> lists a partition's owners, and its <c>Replicas</c> is their number.
+/// </remarks>
 internal sealed class StandIns(LeaderlessServices services)
 {
     /// <summary>After this long, another stand-in is tried, or the request continues with what it has.</summary>
@@ -30,8 +35,8 @@ internal sealed class StandIns(LeaderlessServices services)
     /// <summary>Reads a row from stand-ins and from this node's replica.</summary>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="canContinue">
-    /// Whether the request can continue without a record: it is a write, or a read to which an owner has responded. It
-    /// then waits for slow nodes only once, for <see cref="_lateAfter"/>.
+    /// Whether the request can continue without a record: it is a write, or a read to which an owner has responded. If
+    /// so, the wait lasts at most <see cref="_lateAfter"/>. If not, it lasts until one has a record or all respond.
     /// </param>
     /// <returns>
     /// The records of those that have one. A stand-in without the row is no evidence that the row is absent.
@@ -57,14 +62,7 @@ internal sealed class StandIns(LeaderlessServices services)
             await all.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var isFinished = all.IsCompleted || cancellation.IsCancellationRequested;
-
-            // Collect the records that have arrived, and the local one. An empty record means that the row is missing.
-            var found = pending
-                .Where(response => response is { IsCompletedSuccessfully: true, Result.IsAccepted: true })
-                .Select(response => response.Result!.Value.Record)
-                .Append(services.Local.Open().Find(storageKey))
-                .Where(record => !record.IsEmpty)
-                .ToList();
+            var found = RecordsSoFar(pending, storageKey);
             if (isFinished || canContinue || found.Count > 0)
             {
                 return found;
@@ -76,8 +74,7 @@ internal sealed class StandIns(LeaderlessServices services)
     /// <param name="write">The row.</param>
     /// <param name="targetCount">How many stand-ins get it: one for each unreachable owner.</param>
     /// <param name="requiredCount">
-    /// How many the request waits for: as many as its quorum lacks. For example, with w=2 and two of three owners down,
-    /// two stand-ins get the row, and the request waits for one. With 0 or less, it waits for none.
+    /// How many the request waits for: as many as its quorum lacks. With 0 or less, it waits for none.
     /// </param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>
@@ -89,20 +86,13 @@ internal sealed class StandIns(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
-        // One stand-in for each owner, and as many again to replace those that fail.
-        var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet)
-            .Where(node => !IsDown(node))
-            .Take(2 * replicaSet.Replicas);
-
-        // This node comes last, unless it is on that list already. As an owner it can't stand in, because its disk
-        // would count twice.
-        var isOwner = replicaSet.IncludesThisNode;
-        var candidates = new Queue<string>(isOwner ? others : others.Union([services.Options.Node]));
+        var candidates = CandidatesFor(write.StorageKey, replicaSet);
         var pending = new List<Task<bool>>();
         var acknowledged = 0;
         SendToNext(Math.Max(targetCount, requiredCount));
         while (acknowledged < requiredCount && pending.Count > 0 && !cancellation.IsCancellationRequested)
         {
+            // Wait until a write ends or the time is up, and then count the writes that have ended.
             Task any = Task.WhenAny(pending);
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -125,6 +115,29 @@ internal sealed class StandIns(LeaderlessServices services)
                 pending.Add(WriteToAsync(node, write));
             }
         }
+    }
+
+    /// <summary>The records that have arrived, and the local one. A node without the row has an empty one.</summary>
+    private List<ReadOnlyMemory<byte>> RecordsSoFar(List<Task<ReplicaResponse?>> reads, byte[] storageKey) =>
+        reads
+            .Where(read => read is { IsCompletedSuccessfully: true, Result.IsAccepted: true })
+            .Select(read => read.Result!.Value.Record)
+            .Append(services.Local.Open().Find(storageKey))
+            .Where(record => !record.IsEmpty)
+            .ToList();
+
+    /// <summary>The nodes that a write tries as stand-ins, in that order.</summary>
+    private Queue<string> CandidatesFor(byte[] storageKey, ReplicaSet replicaSet)
+    {
+        // One stand-in for each owner, and as many again to replace those that fail.
+        var others = Of(StorageKeys.PartitionOf(storageKey), replicaSet)
+            .Where(node => !IsDown(node))
+            .Take(2 * replicaSet.Replicas);
+
+        // This node comes last, unless it is on that list already. As an owner it can't stand in, because its disk
+        // would count twice.
+        var isOwner = replicaSet.IncludesThisNode;
+        return new Queue<string>(isOwner ? others : others.Union([services.Options.Node]));
     }
 
     /// <summary>Whether the connection for writes or the one for reads to another node has failed recently.</summary>

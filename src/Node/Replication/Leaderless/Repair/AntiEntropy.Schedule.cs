@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Walking all partitions twice a second would keep an idle node busy. So each walk leaves an <see cref="IdlePeriod"/>:
 /// how long nothing is due, and the inputs from which that was concluded. For example, if a table's next comparison is
 /// due in 40 minutes, the table is skipped for that long, unless its layout changes first. Each table has such a
-/// period, and so does the other node as a whole (in <c>_idle</c>).
+/// period, and so does the other node as a whole.
 /// </para>
 /// </content>
 internal sealed partial class AntiEntropy
@@ -23,6 +23,12 @@ internal sealed partial class AntiEntropy
 
     /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
+
+    /// <summary>For each node, the period in which no table needs a comparison with it.</summary>
+    private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
+
+    /// <summary>Counts the calls of <see cref="InvalidateSchedule"/>. It is an input of every idle period.</summary>
+    private long _unscheduledChanges;
 
     /// <summary>Makes all comparisons with a node due again, as when it has missed writes.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
@@ -53,6 +59,15 @@ internal sealed partial class AntiEntropy
         }
 
         _idle[node] = idle;
+    }
+
+    /// <summary>Ends all idle periods, because code outside this file has recorded or discarded a comparison.</summary>
+    private void InvalidateSchedule() => Interlocked.Increment(ref _unscheduledChanges);
+
+    private void ForgetScheduleOf(string node)
+    {
+        _idle.TryRemove(node, out _);
+        InvalidateSchedule();
     }
 
     private NodeInputs InputsOf(string node, bool includeVoterTables) =>
@@ -99,21 +114,26 @@ internal sealed partial class AntiEntropy
             return null;
         }
 
-        // The table is idle until the first of its partitions is due.
-        var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
-        foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
-        {
-            // If the other replica was still being refilled, it must be compared again once it has its rows. Only a
-            // ping in ComparePartitionsAsync reveals that, so the table must not be skipped meanwhile.
-            idle = idle.AtMost(WasOtherUnfilled(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
-        }
-
+        var idle = IdleUntilFirstDue(node, table, inputs);
         comparisons.Idle = idle;
         return idle.Length;
     }
 
-    /// <summary>Compares those of a table's partitions that are due; false if one has failed.</summary>
-    private async Task<bool> ComparePartitionsAsync(string node, Table table, CancellationToken stop)
+    /// <summary>The period until the first of a table's partitions is due, at most the periodic interval.</summary>
+    private IdlePeriod IdleUntilFirstDue(string node, Table table, TableInputs inputs)
+    {
+        var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
+        foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
+        {
+            // A replica that lacked rows must be pinged in every walk (FindDueAsync), so its table is never idle.
+            idle = idle.AtMost(DidOtherLackRows(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
+        }
+
+        return idle;
+    }
+
+    /// <summary>Lists the partitions of a table that must be compared with a node now.</summary>
+    private async Task<List<long>> FindDueAsync(string node, Table table, CancellationToken stop)
     {
         var due = new List<long>();
         foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
@@ -123,6 +143,14 @@ internal sealed partial class AntiEntropy
                 due.Add(partition);
             }
         }
+
+        return due;
+    }
+
+    /// <summary>Compares those of a table's partitions that are due; false if one has failed.</summary>
+    private async Task<bool> ComparePartitionsAsync(string node, Table table, CancellationToken stop)
+    {
+        var due = await FindDueAsync(node, table, stop);
 
         // CompareSmallAsync compares as many leading partitions as share one page, and returns their number. A table's
         // partitions have about the same size, so once one does not fit, the remaining ones follow one by one.
@@ -180,12 +208,16 @@ internal sealed partial class AntiEntropy
     }
 
     /// <summary>Whether the other replica reported in the last comparison that it may still lack rows.</summary>
-    private bool WasOtherUnfilled(string node, long partition) =>
+    private bool DidOtherLackRows(string node, long partition) =>
         LastComparison(node, partition) is { Result.Completeness: not Completeness.Complete };
 
     /// <summary>
     /// Whether the other replica has been filled since the last comparison, and so may have rows that this one lacks.
     /// </summary>
+    /// <remarks>
+    /// For example, B has lost its disk, and A compares with it while it is still empty. B then fetches its rows from
+    /// C. Only another comparison with B brings those rows to A.
+    /// </remarks>
     private async ValueTask<bool> WasOtherFilledSinceAsync(string node, long partition, CancellationToken stop)
     {
         if (LastComparison(node, partition) is not { } last || last.Result.Completeness == Completeness.Complete)
@@ -193,7 +225,7 @@ internal sealed partial class AntiEntropy
             return false;
         }
 
-        // Every response reports the completeness, in the order Incomplete < Newcomer < Complete, so a ping tells.
+        // Every response reports its replica's completeness, which rises as that is filled. So a ping is enough.
         var responses = await services.Peers.RequestAllAsync(
             node,
             [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)],
@@ -209,8 +241,8 @@ internal sealed partial class AntiEntropy
             : TimeSpan.Zero;
 
     /// <summary>
-    /// What can make a comparison with a node due early. Only the equality of two of these matters.
-    /// <c>UnscheduledChanges</c> rises when other code than the schedule records or discards a comparison.
+    /// What can make a comparison with a node due early. Only the equality of two of these matters. <c>Shared</c>
+    /// changes with the tables, their layouts, the members and this node's disk.
     /// </summary>
     private readonly record struct NodeInputs(
         JobInputs Shared,

@@ -5,16 +5,18 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Runs anti-entropy: comparisons of this node's replica with the other replicas, partition by partition, which
-/// repair their differences (<see cref="ReplicaComparison"/>). A comparison is due after a start, after the partition's
-/// owners change, when <see cref="HintedHandoff"/> has lost track of missed writes, and periodically.
-/// AntiEntropy.Schedule.cs finds the due ones. AntiEntropy.Completeness.cs concludes from the finished comparisons
-/// which writes this replica is certain to have.
+/// Runs anti-entropy: it compares this node's replica with each other replica, partition by partition, and so repairs
+/// their differences. <see cref="ReplicaComparison"/> does one comparison. This file runs it, and remembers the last
+/// one that has finished for each partition and node. Two other parts read those records:
+/// <list type="bullet">
+/// <item>AntiEntropy.Schedule.cs finds the comparisons that are due: after a start, after a partition's owners change,
+/// after another node has missed writes, and periodically.</item>
+/// <item>AntiEntropy.Completeness.cs concludes whether this replica has all writes, so that reads may trust it.</item>
+/// </list>
 /// </summary>
 /// <remarks>
-/// A placed table has many partitions, each stored by some members, its owners. Any other table is stored by all
-/// voters, and counts as one partition, whose id is the table's id. This file runs a comparison, and remembers the last
-/// finished one for each partition and node.
+/// A placed table has many partitions, each stored by some members: its owners, which its <see cref="ReplicaSet"/>
+/// lists. Any other table is stored by all voters, and counts as one partition, whose id is the table's id.
 /// </remarks>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
@@ -23,15 +25,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
 
     /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
-
-    /// <summary>For each node, the period in which the schedule skips it, because nothing is due.</summary>
-    private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
-
-    /// <summary>
-    /// Rises when the finished comparisons change outside the schedule. That ends all idle periods, so the schedule
-    /// looks again for what is due.
-    /// </summary>
-    private long _unscheduledChanges;
 
     /// <summary>
     /// For the metrics, the time since this replica was last fully compared with a node: the age of the oldest of the
@@ -58,7 +51,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var result = await CompareAsync(node, partition, rateLimit: null, stop);
 
         // The result may make the next comparison due sooner than the schedule has planned.
-        Interlocked.Increment(ref _unscheduledChanges);
+        InvalidateSchedule();
         return result;
     }
 
@@ -70,7 +63,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             _tables.TryRemove(pair, out _);
         }
 
-        Interlocked.Increment(ref _unscheduledChanges);
+        InvalidateSchedule();
     }
 
     /// <summary>Discards the state of dropped tables and former members.</summary>
@@ -82,8 +75,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             {
                 _tables.TryRemove(pair, out _);
                 _firstQueriedAt.TryRemove(pair.Node, out _);
-                _idle.TryRemove(pair.Node, out _);
-                Interlocked.Increment(ref _unscheduledChanges);
+                ForgetScheduleOf(pair.Node);
             }
         }
     }
@@ -100,8 +92,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var replicaSetVersion = services.ReplicasOf(partition).Version;
         var comparison = new ReplicaComparison(services, node, rateLimit)
         {
-            // The comparison of a placed partition stops if its owners change: one of the two may no longer own it. Any
-            // other comparison runs to its end, and replicaSetVersion then marks the result as outdated.
+            // A placed partition's comparison must stop if its owners change, because one of the two nodes may no
+            // longer own it. With null, the comparison runs to its end.
             ReplicaSetVersion = StorageKeys.IsPlaced(partition) ? replicaSetVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop);
@@ -161,8 +153,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             start.Comparisons.Finished[partition] = finished;
         }
 
-        // This node tracks the writes that it acknowledged without a majority, in case their table was already dropped.
-        // The other node still had the table, so the writes from before this comparison need no more tracking.
+        // A node that is cut off may acknowledge w=1 writes to a table that the cluster has already dropped, and
+        // IsolatedWrites tracks such writes. The other node still had this table, so the earlier writes were in time.
         services.Isolated.ConfirmTableExisted(start.Table, start.ClockTime);
         if (result.Fetched + result.Sent > 0)
         {
@@ -188,14 +180,14 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             return true;
         }
 
-        // A node's index among the owners is -1 if it is none of them.
         var owners = services.ReplicasOf(partition);
-        if (owners.LocalIndex < 0 || owners.IsMoving)
+        if (!owners.IncludesThisNode || owners.IsMoving)
         {
             return false;
         }
 
-        // A node that has lost the disk which the layout names is no owner until a move has refilled its new one.
+        // The other node must be listed, with the disk that it has now. If it has lost the listed disk, it is no owner
+        // until a move has refilled its new one.
         var otherIndex = owners.Nodes.IndexOf(node);
         return otherIndex >= 0 && owners.Disks[otherIndex] == services.Layouts.Settings.Of(node).Disk;
     }
@@ -207,7 +199,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     {
         // For a table that all voters store, this node need not be a replica: a learner compares it to get its vote.
         var replicaSet = services.ReplicasOf(partition);
-        var isPlacedOnlyElsewhere = replicaSet is { IsPlaced: true, LocalIndex: < 0 };
+        var isPlacedOnlyElsewhere = replicaSet is { IsPlaced: true, IncludesThisNode: false };
         return !replicaSet.Nodes.Contains(node) || isPlacedOnlyElsewhere;
     }
 

@@ -101,12 +101,19 @@ internal sealed partial class ReplicaAdmin
                 node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
             );
         var requests = nodes.Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads));
-        var responses = await Task.WhenAll(requests);
+        return FirstKeysOf(await Task.WhenAll(requests));
+    }
 
-        // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
-        // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For
-        // example, with a limit of 2, the replies [a, b] and [x, y] say nothing about a key c on the first node.
-        // A replica puts the table's id in place of each partition's, so the replies' keys sort as their row keys do.
+    /// <summary>Merges the nodes' lists of storage keys, and returns the first row keys, in order.</summary>
+    /// <remarks>
+    /// Each list is cut off at <c>MaxRows</c> keys, so only that many keys of the union are certain to have no gaps.
+    /// For example, with a limit of 2, the lists [a, b] and [x, y] say nothing about a key c on the first node.
+    /// </remarks>
+    /// <param name="responses">For each node its one response, or null if it has failed.</param>
+    private static List<byte[]> FirstKeysOf(ReplicaResponse[]?[] responses)
+    {
+        // A response has the format of a list of row hashes, of which only the keys matter. All its keys start with the
+        // table's id instead of a partition's, so they sort as the row keys do.
         return
         [
             .. responses

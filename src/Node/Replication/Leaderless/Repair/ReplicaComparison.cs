@@ -1,7 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
-using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -12,18 +11,21 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// For example, this replica has the rows a, b and c, and the other has a, a newer b, and d. Then b and d are
-/// "differing": they are fetched and merged here. And c is "local only": it is sent.
+/// "differing", and c is "local only". This file finds such rows, and ReplicaComparison.Exchange.cs copies them.
 /// <para>
-/// Normally the pages are compared one after the other. On a long link (a connection with a long round trip), several
-/// are in flight at once, as many as the <see cref="PageWindow"/> allows. Each row that is sent names the generation
-/// (the counter of tombstone sweeps) from before it was read. If the row is deleted and its tombstone removed while it
-/// is in transit, the receiver rejects it by that old generation.
+/// <see cref="RunAsync"/> compares one partition of any size, normally one page after the other. On a long link (a
+/// connection with a long round trip), several pages are in flight, as many as the <see cref="PageWindow"/> allows.
+/// <see cref="RunSmallAsync"/> compares several small partitions in a single page.
+/// </para>
+/// <para>
+/// Before it reads a page, it notes the generation: the counter of tombstone sweeps. A row that is deleted and swept
+/// while its copy is in transit is then rejected for its old generation, and does not come back.
 /// </para>
 /// </remarks>
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="node">The other node.</param>
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
-internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
+internal sealed partial class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
     private const ulong AnyDisk = 0;
 
@@ -65,31 +67,33 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         }
 
         // What is left to do: the key ranges that are not started, and the pages in flight. Starting a range compares
-        // its first page, and the rest of the range comes back to the queue. That normally happens when the page ends
-        // (ComparedPage.Remaining). On a long link ComparePageAsync queues it at once, so that pages overlap.
+        // only its first page, and the rest of it comes back to the queue of ranges.
         var ranges = new Queue<StorageKeyRange>([StorageKeyRange.Of(partition)]);
         var pages = new Queue<Task<ComparedPage?>>();
         try
         {
             while (ranges.Count + pages.Count > 0)
             {
-                // Each turn collects the oldest page, or starts another. Only a long link starts one while others run.
-                var isOldestDue = pages.TryPeek(out var oldest) && (oldest.IsCompleted || !_window.IsLinkLong);
-                if (ranges.Count == 0 || isOldestDue)
+                if (MayStartAnother(pages) && ranges.Count > 0)
                 {
-                    if (await pages.Dequeue() is not { } page)
+                    var range = NarrowToWork(replica, ranges.Dequeue());
+                    if (!range.IsEmpty)
                     {
-                        return _total;
+                        var beganAt = await _window.BeginAsync(stop);
+                        pages.Enqueue(ComparePageAsync(replica, range, ranges, beganAt, stop));
                     }
 
-                    page.Remaining.ForEach(ranges.Enqueue);
-                    await PaceAsync(page.Bytes, stop);
+                    continue;
                 }
-                else if (NarrowToWork(replica, ranges.Dequeue()) is { IsEmpty: false } range)
+
+                // Wait for the oldest page, which is null if the comparison has to stop.
+                if (await pages.Dequeue() is not { } page)
                 {
-                    var beganAt = await _window.BeginAsync(stop);
-                    pages.Enqueue(ComparePageAsync(replica, range, ranges, beganAt, stop));
+                    return _total;
                 }
+
+                page.Remaining.ForEach(ranges.Enqueue);
+                await PaceAsync(page.Bytes, stop);
             }
         }
         finally
@@ -104,11 +108,86 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         };
     }
 
+    /// <summary>A page may start if none is in flight, or on a long link while the oldest is still running.</summary>
+    private bool MayStartAnother(Queue<Task<ComparedPage?>> pages) =>
+        !pages.TryPeek(out var oldest) || (!oldest.IsCompleted && _window.IsLinkLong);
+
+    /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
+    /// <param name="ranges">
+    /// The caller's queue, which has no lock, so this method adds to it only before the first await.
+    /// </param>
+    /// <param name="beganAt">The result of <see cref="PageWindow.BeginAsync"/>.</param>
+    /// <param name="stop">Cancels the comparison.</param>
+    /// <returns>Null if the comparison has to stop.</returns>
+    private async Task<ComparedPage?> ComparePageAsync(
+        LocalReplica replica,
+        StorageKeyRange range,
+        Queue<StorageKeyRange> ranges,
+        long beganAt,
+        CancellationToken stop
+    )
+    {
+        try
+        {
+            var generation = services.Gossip.State.Generation;
+            var page = ReplicaPage.Read(replica, range);
+            var isLinkLong = _window.IsLinkLong;
+            if (isLinkLong)
+            {
+                // Give the rest of the range back now, so that its first page overlaps with this one.
+                ranges.Enqueue(range.After(page.Range));
+                range = page.Range;
+            }
+
+            var responses = await RequestAsync([page.ToCompareRequest()], stop);
+            if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), ReplicaSetVersion))
+            {
+                return null;
+            }
+
+            // Covered is the part of the page that the response describes: less than all if the other node has many
+            // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
+            var (covered, differing, localOnly) = page.Diff(response);
+            if (!FetchesUnknownRows)
+            {
+                differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
+            }
+
+            // If this replica is empty, the uncovered rest may be many pages on the other node. A long link should
+            // fetch those at the same time, so ask where they end, while this page's rows are being exchanged.
+            var rest = range.After(covered.Range);
+            var shouldSplit = isLinkLong && FetchesUnknownRows && !rest.IsEmpty;
+            var splitting = RequestAsync(shouldSplit ? [ReplicaPage.ToSplitRequest(rest)] : [], stop);
+            LowerCompleteness(response.Completeness);
+            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
+            if (exchanged is not { } fetchedBytes)
+            {
+                return null;
+            }
+
+            CountRows(covered, differing);
+
+            // Without a request to split it, or without a response, the rest stays one range.
+            return new ComparedPage(
+                page.Bytes + fetchedBytes,
+                await splitting is [var ends] ? ReplicaPage.Split(rest, ends) : [rest]
+            );
+        }
+        finally
+        {
+            _window.End(beganAt);
+        }
+    }
+
     /// <summary>
     /// Compares as many small partitions of a placed table (one with many partitions) as fit into one page, so that an
     /// empty or small table takes one request. The properties <c>FetchesUnknownRows</c> and <c>ReplicaSetVersion</c>
     /// apply only to <c>RunAsync</c>.
     /// </summary>
+    /// <remarks>
+    /// It checks the owners only at its start. If they change later, the caller's record of the result is void, because
+    /// it names their earlier version.
+    /// </remarks>
     /// <param name="partitions">
     /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
     /// </param>
@@ -134,9 +213,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             return (0, _total);
         }
 
-        // The generation must be from before the rows are read. Unlike ComparePageAsync, this ignores the response's
-        // completeness, which is always Complete for a placed table. Nor does it check the owners again: callers record
-        // the result under the owners' earlier version, so a change voids it.
+        // Read one page, from the start of the first partition toward the end of the last.
         var generation = services.Gossip.State.Generation;
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
@@ -163,71 +240,6 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         return (compared.Count, _total with { IsFinished = compared.Count > 0 });
 
         bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
-    }
-
-    /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
-    /// <param name="ranges">
-    /// The caller's queue, which has no lock, so this method adds to it only before the first await.
-    /// </param>
-    /// <param name="beganAt">The result of <see cref="PageWindow.BeginAsync"/>.</param>
-    /// <param name="stop">Cancels the comparison.</param>
-    /// <returns>Null if the comparison has to stop.</returns>
-    private async Task<ComparedPage?> ComparePageAsync(
-        LocalReplica replica,
-        StorageKeyRange range,
-        Queue<StorageKeyRange> ranges,
-        long beganAt,
-        CancellationToken stop
-    )
-    {
-        try
-        {
-            // The generation must be from before the rows are read.
-            var generation = services.Gossip.State.Generation;
-            var page = ReplicaPage.Read(replica, range);
-            var isLinkLong = _window.IsLinkLong;
-            if (isLinkLong)
-            {
-                ranges.Enqueue(range.After(page.Range));
-                range = page.Range;
-            }
-
-            var responses = await RequestAsync([page.ToCompareRequest()], stop);
-            if (responses is not [var response] || MustStop(StorageKeys.PartitionOf(range.From), ReplicaSetVersion))
-            {
-                return null;
-            }
-
-            // Covered is the part of the page that the response describes: less than all if the other node has many
-            // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
-            var (covered, differing, localOnly) = page.Diff(response);
-            if (!FetchesUnknownRows)
-            {
-                differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
-            }
-
-            // The rest may be many pages on the other node, as when this replica is empty. To overlap those on a long
-            // link, ask where they end. With no request or no response, the rest stays one range.
-            var rest = range.After(covered.Range);
-            var shouldSplit = isLinkLong && FetchesUnknownRows && !rest.IsEmpty;
-            var splitting = RequestAsync(shouldSplit ? [ReplicaPage.ToSplitRequest(rest)] : [], stop);
-            LowerCompleteness(response.Completeness);
-            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
-            if (exchanged is not { } fetchedBytes)
-            {
-                return null;
-            }
-
-            CountRows(covered, differing);
-            return new ComparedPage(
-                page.Bytes + fetchedBytes,
-                await splitting is [var ends] ? ReplicaPage.Split(rest, ends) : [rest]
-            );
-        }
-        finally
-        {
-            _window.End(beganAt);
-        }
     }
 
     /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
@@ -283,80 +295,6 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>
-    /// Fetches the rows that differ, and merges them into this replica. Then it sends the other replica the rows that
-    /// it lacks, and the merged records that are newer than its own.
-    /// </summary>
-    /// <returns>How many bytes were fetched; null if this replica did not get or accept all rows.</returns>
-    private async Task<long?> ExchangeAsync(
-        LocalReplica replica,
-        List<byte[]> differing,
-        List<StoredReplicaRow> localOnly,
-        long generation,
-        CancellationToken stop
-    )
-    {
-        // Fetch. The lists local, remote and merged all have one element for each key in differing. A read names the
-        // hash of the local record, so a record that is equal by now comes back as an empty response of the kind Same.
-        var local = differing.ConvertAll(storageKey => replica.Find(storageKey));
-        var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, local[at]));
-        var remote = await RequestAsync(reads, stop);
-        if (remote is null)
-        {
-            return null;
-        }
-
-        // Merge the fetched records into this replica. The write returns each row's resulting record.
-        var merges = differing
-            .Select(
-                (storageKey, at) =>
-                    services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
-            )
-            .ToList();
-        var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write));
-
-        // Send the rows that only this replica has, and those whose merged record differs from the remote one.
-        var writes = localOnly.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
-        var fetched = 0;
-        for (var at = 0; at < merged.Length; at++)
-        {
-            LowerCompleteness(remote[at].Completeness);
-            var hasChangedHere = !merged[at].Span.SequenceEqual(local[at].Span);
-            fetched += hasChangedHere ? 1 : 0;
-            var isRemoteUpToDate =
-                remote[at].Kind == ReplicaResponseKind.Same || merged[at].Span.SequenceEqual(remote[at].Record.Span);
-            if (!isRemoteUpToDate)
-            {
-                writes.Add(ReplicaRequest.Write(differing[at], merged[at], generation));
-            }
-        }
-
-        var responses = await RequestAsync(writes, stop);
-        CountRepairs(fetched, sent: responses?.Length ?? 0, wasSendRejected: responses is null);
-
-        // This replica rejects a fetched row if its generation is too old, or the disk is low.
-        var areAllMerged = merges.TrueForAll(merge => merge.Response.IsAccepted);
-        return areAllMerged ? remote.Sum(response => (long)response.Record.Length) : null;
-    }
-
-    /// <summary>
-    /// Adds a page's repairs to the result. The other replica may not accept the rows that it is sent, as on a low
-    /// disk. This one can still fetch what it lacks, so the comparison continues, and its result is marked as one way.
-    /// </summary>
-    private void CountRepairs(int fetched, int sent, bool wasSendRejected)
-    {
-        services.Metrics.ComparisonRepairs.Add(fetched + sent);
-        lock (_gate)
-        {
-            _total = _total with
-            {
-                Fetched = _total.Fetched + fetched,
-                Sent = _total.Sent + sent,
-                IsOneWay = _total.IsOneWay || wasSendRejected,
-            };
-        }
-    }
-
-    /// <summary>
     /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
     /// </summary>
     private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop)
@@ -371,8 +309,9 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>
-    /// Keeps the lowest completeness that the other replica reports. From it, <see cref="AntiEntropy"/> concludes
-    /// whether this replica now has all writes. If the other was filled only midway, the earlier pages lacked rows.
+    /// Each response says whether the other replica is complete, that is, certain to have all its writes. This keeps
+    /// the worst such report: if the other became complete only midway, the earlier pages may have lacked rows. A
+    /// placed table always reports that it is complete.
     /// </summary>
     private void LowerCompleteness(Completeness completeness)
     {

@@ -57,15 +57,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
         RejectRecordsFromBeforeLastPass();
 
-        // Pings spread the new minimum generation, and return the time of the slowest clock; null if too few members
-        // respond. Who responds decides how much this pass may do:
-        // - All members: it sends and removes tombstones.
-        // - Only a majority: it just turns this replica's expired rows into tombstones.
-        // - Fewer: it only counts the tombstones.
+        // A ping must name a table, and any will do.
         var tableForPings = tables.First().Created;
-        var slowestClockOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, tableForPings, stop);
-        var slowestClock = slowestClockOfAll ?? await PingMajorityAsync(members, tableForPings, stop);
-        var pass = new Pass(members, slowestClock) { AreAllReachable = slowestClockOfAll is not null };
+        var pass = await BeginPassAsync(members, tableForPings, stop);
         foreach (var table in tables)
         {
             foreach (var partition in Partitions.Of(table))
@@ -78,11 +72,74 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         if (pass.AreAllReachable)
         {
             pass.Fingerprints.Sort();
-            // Start a generation even without tombstones. A node whose folder has a generation below the minimum knows
-            // from it that the folder is an old copy.
+
+            // Start a generation even without tombstones, because the counter has a second use: a node whose stored
+            // generation is below the minimum knows that its folder was replaced by an old copy.
             var isStarted = await StartGenerationAsync(members, tableForPings, stop);
             _lastPassFingerprints = isStarted ? pass.Fingerprints : [];
         }
+    }
+
+    /// <summary>
+    /// Raises the minimum generation to the one that the last pass started: 8 in the class's example. A record that was
+    /// read before then may be older than the tombstones which this pass removes. The gossip state holds the minimum,
+    /// and <c>Merge</c> only ever raises its values.
+    /// </summary>
+    private void RejectRecordsFromBeforeLastPass()
+    {
+        Invariant.Holds(
+            _lastPassGeneration <= services.Gossip.State.Generation,
+            "only a generation that has begun is required"
+        );
+        services.Gossip.Merge(services.Gossip.State with { MinGeneration = _lastPassGeneration });
+    }
+
+    /// <summary>
+    /// Pings the members, which spreads the new minimum generation, and finds the time of their slowest clock. Who
+    /// responds decides how much the pass may do:
+    /// <list type="bullet">
+    /// <item>All members: it sends and removes tombstones.</item>
+    /// <item>Only a majority: it just turns this replica's expired rows into tombstones.</item>
+    /// <item>Fewer: it only counts the tombstones.</item>
+    /// </list>
+    /// </summary>
+    private async Task<Pass> BeginPassAsync(ReplicaNodes members, long tableForPings, CancellationToken stop)
+    {
+        if (!AwaitsFormerDisks() && await PingAllAsync(members, tableForPings, stop) is { } slowestClock)
+        {
+            return new Pass(members, slowestClock) { AreAllReachable = true };
+        }
+
+        return new Pass(members, await PingMajorityAsync(members, tableForPings, stop)) { AreAllReachable = false };
+    }
+
+    /// <summary>
+    /// Whether the cluster was recovered from one node, and its other nodes may still rejoin with their old rows. The
+    /// tombstones must stay for those, so they count as unreachable members until an operator runs <c>raftctl placement
+    /// resume</c>.
+    /// </summary>
+    private bool AwaitsFormerDisks() =>
+        services.Tables.Placed.Any(table =>
+            services.Layouts.Of(table.Created) is { } layout
+            && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch)
+        );
+
+    /// <summary>
+    /// Starts a generation above every member's, and announces it to them. The first ping learns their generations, and
+    /// the second spreads the new one. Returns whether all have it.
+    /// </summary>
+    private async Task<bool> StartGenerationAsync(ReplicaNodes members, long table, CancellationToken stop)
+    {
+        if (await PingAllAsync(members, table, stop) is null)
+        {
+            return false;
+        }
+
+        var next = services.Gossip.State.Generation + 1;
+        services.Gossip.Merge(services.Gossip.State with { Generation = next });
+        var isAnnounced = await PingAllAsync(members, table, stop) is not null;
+        _lastPassGeneration = isAnnounced ? next : _lastPassGeneration;
+        return isAnnounced;
     }
 
     /// <summary>Finds a partition's deleted and expired rows in this replica, page by page, and sweeps them.</summary>
@@ -119,6 +176,16 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     }
 
     /// <summary>
+    /// The rows whose versions are all deleted or expired at <paramref name="now"/>, in microseconds since 1970.
+    /// </summary>
+    private List<StoredReplicaRow> FindDeadRows(ReplicaPage page, long now) =>
+        page
+            .Rows.Where(row =>
+                services.Metrics.DecodeOrCountUnreadable(row.Record) is { } read && Tombstones.IsDead(read, now)
+            )
+            .ToList();
+
+    /// <summary>
     /// Sweeps those of a page's tombstones that this node is responsible for: each is swept by only one of its
     /// replicas, on behalf of all. Returns how many it has removed.
     /// </summary>
@@ -148,59 +215,6 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     }
 
     /// <summary>
-    /// Raises the minimum generation to the one that the last pass started: 8 in the class's example. A record that was
-    /// read before then may be older than the tombstones which this pass removes. The gossip state holds the minimum,
-    /// and <c>Merge</c> only ever raises its values.
-    /// </summary>
-    private void RejectRecordsFromBeforeLastPass()
-    {
-        Invariant.Holds(
-            _lastPassGeneration <= services.Gossip.State.Generation,
-            "only a generation that has begun is required"
-        );
-        services.Gossip.Merge(services.Gossip.State with { MinGeneration = _lastPassGeneration });
-    }
-
-    /// <summary>
-    /// The rows whose versions are all deleted or expired at <paramref name="now"/>, in microseconds since 1970.
-    /// </summary>
-    private List<StoredReplicaRow> FindDeadRows(ReplicaPage page, long now) =>
-        page
-            .Rows.Where(row =>
-                services.Metrics.DecodeOrCountUnreadable(row.Record) is { } read && Tombstones.IsDead(read, now)
-            )
-            .ToList();
-
-    /// <summary>
-    /// Whether the cluster was recovered from one node, and its other nodes may still rejoin with their old rows. The
-    /// tombstones must stay for those, so they count as unreachable members until an operator runs <c>raftctl placement
-    /// resume</c>.
-    /// </summary>
-    private bool AwaitsFormerDisks() =>
-        services.Tables.Placed.Any(table =>
-            services.Layouts.Of(table.Created) is { } layout
-            && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch)
-        );
-
-    /// <summary>
-    /// Starts a generation above every member's, and announces it to them. The first ping learns their generations, and
-    /// the second spreads the new one. Returns whether all have it.
-    /// </summary>
-    private async Task<bool> StartGenerationAsync(ReplicaNodes members, long table, CancellationToken stop)
-    {
-        if (await PingAllAsync(members, table, stop) is null)
-        {
-            return false;
-        }
-
-        var next = services.Gossip.State.Generation + 1;
-        services.Gossip.Merge(services.Gossip.State with { Generation = next });
-        var isAnnounced = await PingAllAsync(members, table, stop) is not null;
-        _lastPassGeneration = isAnnounced ? next : _lastPassGeneration;
-        return isAnnounced;
-    }
-
-    /// <summary>
     /// Sweeps one page's tombstones on all replicas: removes those that the last pass remembered, and sends the others,
     /// which it adds to <paramref name="fingerprints"/>.
     /// </summary>
@@ -226,9 +240,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             mayRemove = await HadNoHintedRowsAsync(swept, stop);
         }
 
-        // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record. To save
-        // memory, keepsRecords: false cuts such a record to one byte, so only the first two responses have an empty
-        // Record. responses[r][i] is the response of replica r for dead[i].
+        // Step 2: ask each replica what it has of each row: the same tombstone, nothing, or another record, whose
+        // content is not needed. responses[r][i] is the response of replica r for dead[i].
         var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false);
         if (responses is null)
@@ -239,8 +252,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // Step 3: decide which tombstones to remove, and which to send.
         var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, generation);
 
-        // Step 4: send those requests. First raise the floor, above which all new writes are stamped. A new write that
-        // is earlier than a removed tombstone would lose on a replica that still has it.
+        // Step 4: send those requests. They also tell all nodes to stamp new writes later than the removed tombstones
+        // (TimestampFloor). An earlier write would succeed where the tombstone is gone, but lose where it still exists.
         services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
         return await SendToReplicasAsync(swept, requests, stop) is null
             ? null
@@ -300,7 +313,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         _lastPassFingerprints.BinarySearch(swept.FingerprintOf(row)) >= 0;
 
     /// <summary>
-    /// Whether every replica has either the same tombstone or nothing for a row. Both responses have an empty record.
+    /// Whether every replica has either the same tombstone or nothing for a row. Only those two responses are empty.
     /// </summary>
     private static bool NoReplicaHasOtherRecord(List<ReplicaResponse[]> responses, int rowIndex) =>
         responses.TrueForAll(replica => replica[rowIndex].Record.IsEmpty);
