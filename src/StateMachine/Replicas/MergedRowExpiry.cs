@@ -9,8 +9,12 @@ namespace RaftCluster.StateMachine.Replicas;
 /// the expiry: a <see cref="ReplicaValue"/> without the value. A row in the older form has no branches, and one head.
 /// </summary>
 /// <remarks>
-/// A head's <c>ExpiryChangedAt</c> is 0 if the branch's own write has set the expiry. Otherwise it is the time when the
-/// expiry was set: by a later change of the expiry, or by an earlier write from which a patch has inherited it.
+/// Of two expiries, the one that was set later wins. A head's <c>ExpiryChangedAt</c> says when that was:
+/// <code>
+/// a write with its own expiry          0, which stands for the time of that write
+/// a later change of only the expiry    the time of that change
+/// a patch that keeps the row's expiry  the time at which that expiry was set
+/// </code>
 /// </remarks>
 public static class MergedRowExpiry
 {
@@ -69,6 +73,7 @@ public static class MergedRowExpiry
     /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
     /// <param name="first">The first of them.</param>
+    /// <param name="second">The second of them.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow first, MergedRow second)
     {
         if (!merged.IsBranched)
@@ -76,18 +81,7 @@ public static class MergedRowExpiry
             return merged;
         }
 
-        // A shortcut for the usual merge, which changes nothing: a dropped branch can pass on its expiry only if that
-        // was set later than some survivor's. InheritExpiry makes the exact decision for each survivor.
-        var oldestSurvivingChange = merged
-            .Branches.Select(ExpiryChangedAtOf)
-            .Where(static changedAt => changedAt > 0)
-            .DefaultIfEmpty(long.MaxValue)
-            .Min();
-        var droppedCandidates = first
-            .Branches.Concat(second.Branches)
-            .Where(branch => ExpiryChangedAtOf(branch) > oldestSurvivingChange && !merged.Writes.Contains(branch.Stamp))
-            .OrderBy(static branch => branch.Stamp)
-            .ToList();
+        var droppedCandidates = DroppedBranchesWithNewerExpiry(merged, first, second);
         if (droppedCandidates.Count == 0)
         {
             return merged;
@@ -95,6 +89,26 @@ public static class MergedRowExpiry
 
         // Each survivor takes the newer expiry of the branches that it has replaced: Q gets P's 13:00.
         return MapHeads(merged, (stamp, head) => InheritExpiry(merged, stamp, head, droppedCandidates));
+    }
+
+    /// <summary>
+    /// The branches that a merge has dropped, and whose expiry was set later than that of some survivor, like P in the
+    /// example above. Usually there are none.
+    /// </summary>
+    private static List<Branch> DroppedBranchesWithNewerExpiry(MergedRow merged, MergedRow first, MergedRow second)
+    {
+        // A survivor whose own write has set its expiry always keeps it. If all are such, no time is above the maximum,
+        // and the result is empty.
+        var oldestSurvivingChange = merged
+            .Branches.Select(ExpiryChangedAtOf)
+            .Where(static changedAt => changedAt > 0)
+            .DefaultIfEmpty(long.MaxValue)
+            .Min();
+        var newer = first
+            .Branches.Concat(second.Branches)
+            .Where(branch => ExpiryChangedAtOf(branch) > oldestSurvivingChange);
+        var dropped = newer.Where(branch => !merged.Writes.Contains(branch.Stamp));
+        return dropped.OrderBy(static branch => branch.Stamp).ToList();
     }
 
     /// <summary>Gives a surviving branch's head the newest expiry of the dropped branches that it replaced.</summary>
@@ -105,8 +119,7 @@ public static class MergedRowExpiry
         {
             var replacedHead = HeadOf(replaced.Head);
 
-            // The survivor keeps its expiry if its own write has set it, if it is the newer one, or if the replaced
-            // branch is from another life of the row, which has another creation time.
+            // An expiry is not passed on to a row that was deleted and created again, which has another creation time.
             var isSetByOwnWrite = head.ExpiryChangedAt <= 0;
             var isReplacedNewer = replacedHead.ExpiryChangedAt > head.ExpiryChangedAt;
             var wasRecreated = replacedHead.Created != head.Created;

@@ -7,7 +7,7 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Replicas;
 
 /// <summary>
-/// Encodes and merges records. A record is all that a replica of a table without a leader stores of one row, and what
+/// Encodes and decodes records. A record is all that a replica of a table without a leader stores of one row, and what
 /// it sends to the other replicas. Shared tables use kinds 2 to 4 too. All numbers are little-endian.
 /// <code>
 /// record  = format:u8 (1), kind:u8, by kind:
@@ -21,34 +21,17 @@ namespace RaftCluster.StateMachine.Replicas;
 /// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
 /// </summary>
 /// <remarks>
-/// The origins and numbers of kind 2 are the row's version vector, <c>Seen</c>. Kind 1 has none.
+/// An origin is a writer's id. The origins and numbers of kind 2 are the row's version vector, <c>Seen</c>.
 /// Kinds 3 and 4 are two forms of a row that is merged column by column. Kind 3 is the older one, with a single set of
 /// columns for all writes. Kind 4 has a branch for each concurrent write: the columns and the expiry as that write left
 /// them. So one write can be deleted or expire while the others stay.
+/// <para>
+/// <c>ReplicaRecord.Merge.cs</c> merges the records of two replicas, and <c>ReplicaRecord.Limits.cs</c> limits how far
+/// a write may make a record grow.
+/// </para>
 /// </remarks>
-public static class ReplicaRecord
+public static partial class ReplicaRecord
 {
-    /// <summary>
-    /// The maximum length that a write may give a record. The merge of several such records still fits into one message
-    /// between replicas.
-    /// </summary>
-    public const int MaxBytes = 10 << 20;
-
-    /// <summary>The maximum number of columns that a write may give a merged row, including removed ones.</summary>
-    public const int MaxColumns = 1000;
-
-    /// <summary>The maximum length of such a column's name, in characters.</summary>
-    public const int MaxColumnNameLength = 1000;
-
-    /// <summary>The maximum number of origins (writer ids) that a put or a patch may give a row.</summary>
-    public const int MaxOrigins = 400;
-
-    /// <summary>
-    /// The limit of origins for a delete, which must still work on a row that has the maximum. It stays below the 1,000
-    /// that a context token holds.
-    /// </summary>
-    private const int MaxOriginsOfDelete = 2 * MaxOrigins;
-
     private const byte Format = 1;
 
     private const byte One = 1;
@@ -61,6 +44,9 @@ public static class ReplicaRecord
     // The format and the kind of a record; the flags, the time and the origin of a version.
     private const int HeadLength = 1 + 1;
     private const int VersionHeadLength = 1 + 8 + 8;
+
+    // In a record of kind 1, the time follows the format, the kind and the flags.
+    private const int TimeOffset = HeadLength + 1;
 
     // An entry of a version vector: the origin and its number.
     private const int OriginLength = 8 + 8;
@@ -114,47 +100,7 @@ public static class ReplicaRecord
         }
     }
 
-    /// <summary>Writes a row that a write has changed.</summary>
-    /// <returns>
-    /// Null if it has grown beyond a limit. Merges between replicas are never rejected, so the format itself allows
-    /// much more.
-    /// </returns>
-    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
-    {
-        if (row.Seen.Origins.Length > AllowedOrigins(before, isDelete) || ExceedsColumnLimits(row, before))
-        {
-            return null;
-        }
-
-        // Merges may have taken the row beyond the limit. It can then still be written, as long as it does not grow.
-        var record = Encode(row);
-        return record.Length <= MaxBytes || record.Length <= Encode(before).Length ? record : null;
-    }
-
-    /// <summary>
-    /// How many origins a row may have after a write, which adds its own origin and those in its client's context. One
-    /// context must not use up the limit, so a write may take the row to half of it, and beyond that add only one. A
-    /// row with 10 origins may grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
-    /// </summary>
-    private static int AllowedOrigins(RowVersions before, bool isDelete)
-    {
-        var limit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
-        return Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, limit));
-    }
-
-    private static bool ExceedsColumnLimits(RowVersions row, RowVersions before)
-    {
-        if (row.Merged is not { Columns: var columns })
-        {
-            return false;
-        }
-
-        // A row that merges have taken beyond the limit may keep its number of columns.
-        var allowedColumns = Math.Max(MaxColumns, before.Merged?.Columns.Count ?? 0);
-        return columns.Count > allowedColumns || columns.Keys.Any(static name => name.Length > MaxColumnNameLength);
-    }
-
-    /// <summary>Reads a record of any kind. Unlike <c>TryRead</c>, it decodes no expiry.</summary>
+    /// <summary>Reads a record of any kind. Unlike <c>TryRead</c>, it does not look into the contents.</summary>
     /// <param name="record">The record, of which the contents are slices. Empty for an unknown row.</param>
     /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
     public static RowVersions Read(ReadOnlyMemory<byte> record)
@@ -226,63 +172,6 @@ public static class ReplicaRecord
         }
     }
 
-    /// <summary>
-    /// Merges two records of a row. An unreadable one loses, so that a write or a healthy replica replaces it.
-    /// </summary>
-    /// <returns>
-    /// The same memory as one of the two, if the other adds nothing to it; the first if both are equal.
-    /// </returns>
-    public static ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> mine, ReadOnlyMemory<byte> other)
-    {
-        if (mine.IsEmpty || other.IsEmpty)
-        {
-            return mine.IsEmpty ? other : mine;
-        }
-
-        if (mine.Span.SequenceEqual(other.Span))
-        {
-            return mine;
-        }
-
-        // Under the rule "newest", each record has one version, and the later stamp wins.
-        if (OnlyVersionOf(mine) is { } myVersion && OnlyVersionOf(other) is { } otherVersion)
-        {
-            return myVersion >= otherVersion ? mine : other;
-        }
-
-        var myRow = TryRead(mine);
-        var otherRow = TryRead(other);
-        if (myRow is null && otherRow is null)
-        {
-            // Of two unreadable records, all replicas keep the same one.
-            return mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
-        }
-
-        if (myRow is null || otherRow is null)
-        {
-            return myRow is null ? other : mine;
-        }
-
-        if (FindWinnerInOlderForm(myRow, otherRow) is { } winner)
-        {
-            return ReferenceEquals(winner, myRow) ? mine : other;
-        }
-
-        // Return one of the inputs if the result equals it, so that the caller can tell that nothing was added.
-        var merged = Encode(MergeVersions(myRow, otherRow));
-        if (merged.AsSpan().SequenceEqual(mine.Span))
-        {
-            return mine;
-        }
-
-        if (merged.AsSpan().SequenceEqual(other.Span))
-        {
-            return other;
-        }
-
-        return merged;
-    }
-
     /// <summary>How many versions a record has.</summary>
     public static int CountOf(ReadOnlySpan<byte> record)
     {
@@ -306,62 +195,13 @@ public static class ReplicaRecord
 
     /// <summary>
     /// A number that changes with each write of a row, so that a retry can tell whether the row was written meanwhile.
-    /// For a record with one version (kind 1), it is that version's time: the 8 bytes after the format, the kind and
-    /// the flags. For any other record it is the hash, which is 0 for a missing row.
+    /// For a record with one version (kind 1), it is that version's time. For any other record it is the hash, which
+    /// is 0 for a missing row.
     /// </summary>
     public static long StateOf(ReadOnlySpan<byte> record) =>
-        record is [Format, One, _, .. { Length: >= 8 } rest]
-            ? BinaryPrimitives.ReadInt64LittleEndian(rest)
+        record is [Format, One, ..] && record.Length >= TimeOffset + sizeof(long)
+            ? BinaryPrimitives.ReadInt64LittleEndian(record[TimeOffset..])
             : (long)HashOf(record);
-
-    /// <summary>
-    /// Of two merged rows in the older form without branches, one that has seen all writes of the other wins as it is.
-    /// A sweep may have emptied the columns of its tombstone (<see cref="Tombstones.WithoutColumns"/>), and a merge
-    /// column by column would bring them back.
-    /// </summary>
-    /// <returns>One of the two; null if they must be merged, or if either has another form.</returns>
-    private static RowVersions? FindWinnerInOlderForm(RowVersions left, RowVersions right)
-    {
-        if (left.Merged is not { IsBranched: false } leftRow || right.Merged is not { IsBranched: false } rightRow)
-        {
-            return null;
-        }
-
-        var leftHasSeenAll = leftRow.Seen.Covers(rightRow.Seen);
-        var rightHasSeenAll = rightRow.Seen.Covers(leftRow.Seen);
-        if (leftHasSeenAll != rightHasSeenAll)
-        {
-            return leftHasSeenAll ? left : right;
-        }
-
-        // If both have seen the same writes, the one that has dropped its columns wins.
-        if (leftHasSeenAll && leftRow.Columns.IsEmpty != rightRow.Columns.IsEmpty)
-        {
-            return leftRow.Columns.IsEmpty ? left : right;
-        }
-
-        return null;
-    }
-
-    /// <summary>
-    /// Merges two decoded rows, without losing a change of the expiry that only one of them has. For example, one
-    /// replica extends the expiry to 13:00, while another patches the row and inherits 12:00. The patch's branch
-    /// replaces the other one, and must get 13:00.
-    /// </summary>
-    private static RowVersions MergeVersions(RowVersions left, RowVersions right)
-    {
-        var both = left.Merge(right);
-        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined)
-        {
-            var withExpiryChanges = MergedRowExpiry.PreserveExpiryChanges(joined, first, second);
-            if (withExpiryChanges != joined)
-            {
-                return RowVersions.Of(withExpiryChanges);
-            }
-        }
-
-        return both;
-    }
 
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);
@@ -376,7 +216,7 @@ public static class ReplicaRecord
         }
 
         // ReadVersion would throw for these.
-        var time = BinaryPrimitives.ReadInt64LittleEndian(bytes[(HeadLength + 1)..]);
+        var time = BinaryPrimitives.ReadInt64LittleEndian(bytes[TimeOffset..]);
         if (flags > Deleted || time <= 0)
         {
             return null;

@@ -6,15 +6,17 @@ namespace RaftCluster.StateMachine.Replicas;
 /// The content of a <see cref="Versions.RowVersion"/> in a table without a leader: the row's JSON, after a head with
 /// its creation time, write count and expiry.
 /// <code>
-/// content = kind:u8 (0 it stays, 1 it expires, 2 its expiry was moved), [kind 2: moved:i64 (big-endian)],
-///           created:i64, writes:u32, [kinds 1 and 2: time to live:i64 (ms)], value (to the end)
+/// content = kind:u8, by kind:
+///   stays (0)          = created:i64, writes:u32, value (to the end)
+///   expires (1)        = created:i64, writes:u32, time to live:i64 (ms), value
+///   changed expiry (2) = moved:i64 (big-endian), created:i64, writes:u32, time to live:i64 (ms), value
 /// </code>
 /// A delete has an empty content.
 /// </summary>
 /// <remarks>
-/// "Moved" is the time at which the expiry was last changed. Such a change keeps the version's stamp, so two replicas
-/// can have different contents for one stamp. The one with the greater bytes wins. The kind and the big-endian time
-/// come first, so that is the later change.
+/// <c>moved</c> is <see cref="ExpiryChangedAt"/>. A change of only the expiry is no new write, so the version keeps its
+/// stamp (time and writer). Two replicas can then have different contents for one stamp, and a merge keeps the greater
+/// bytes. The layout makes that the later change: kind 2 sorts after the others, and then <c>moved</c> decides.
 /// </remarks>
 /// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
@@ -28,7 +30,6 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
     private const byte Stays = 0;
     private const byte Expires = 1;
     private const byte HasChangedExpiry = 2;
-    private const int HeadLength = 1 + 8 + 4;
 
     /// <summary>
     /// The first byte of a content without a head, which is plain JSON. Version 0.2.0 stored that for a merged row
@@ -38,7 +39,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
 
     /// <summary>
     /// When a request last changed only its expiry, in microseconds since 1970; 0 if its own write has set the expiry.
-    /// A patch that inherits the row's expiry may store here when that was set, so that it does not seem newer.
+    /// A patch that keeps the row's expiry may store here when that was set, so that a later change still wins.
     /// </summary>
     public long ExpiryChangedAt { get; init; }
 
@@ -72,8 +73,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
             { TtlMs: not 0 } => Expires,
             _ => Stays,
         };
-        // The kind is also the number of optional 8-byte fields.
-        var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
+        var content = GC.AllocateUninitializedArray<byte>(HeadLengthOf(kind) + Value.Length);
         var writer = new SpanWriter(content);
         writer.U8(kind);
         if (kind == HasChangedExpiry)
@@ -99,7 +99,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         content switch
         {
             [Headless, ..] => true,
-            [<= HasChangedExpiry and var kind, ..] => content.Length >= HeadLength + (8 * kind),
+            [<= HasChangedExpiry and var kind, ..] => content.Length >= HeadLengthOf(kind),
             _ => false,
         };
 
@@ -126,5 +126,13 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         {
             ExpiryChangedAt = moved,
         };
+    }
+
+    private static int HeadLengthOf(byte kind)
+    {
+        const int KindCreatedAndWrites = sizeof(byte) + sizeof(long) + sizeof(uint);
+        var ttlLength = kind == Stays ? 0 : sizeof(long);
+        var movedLength = kind == HasChangedExpiry ? sizeof(long) : 0;
+        return KindCreatedAndWrites + ttlLength + movedLength;
     }
 }

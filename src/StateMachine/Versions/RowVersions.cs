@@ -86,19 +86,7 @@ public sealed class RowVersions
     {
         if (Merged is not null || other.Merged is not null)
         {
-            // A side that is not in merged form counts as having no writes. So RowMerge does not come here: it first
-            // converts a row from before the sharing, and then merges the two MergedRows.
-            if (Merged is null)
-            {
-                return other;
-            }
-
-            if (other.Merged is null)
-            {
-                return this;
-            }
-
-            return Of(Merged.Merge(other.Merged));
+            return MergeColumns(other);
         }
 
         var kept = ImmutableArray.CreateBuilder<RowVersion>(Versions.Length + other.Versions.Length);
@@ -106,8 +94,8 @@ public sealed class RowVersions
         {
             if (other.Find(version.Stamp) is { } sameWrite)
             {
-                // One write can have two forms: with its value, and without it where it has expired. All replicas keep
-                // the greater form, so that they agree: a delete beats a value, and otherwise the greater bytes win.
+                // One write can differ between replicas: one may have changed its expiry, or dropped its expired value.
+                // All keep the greater of the two, so that they agree: a delete, or else the greater bytes.
                 kept.Add(version >= sameWrite ? version : sameWrite);
             }
             else if (!other.Seen.Has(version.Stamp))
@@ -126,6 +114,17 @@ public sealed class RowVersions
 
         kept.Sort(static (one, two) => two.CompareTo(one));
         return new RowVersions(Seen.With(other.Seen), kept.DrainToImmutable());
+    }
+
+    // For a table whose rows are merged column by column. A side without such columns counts as having no writes.
+    private RowVersions MergeColumns(RowVersions other)
+    {
+        if (Merged is null)
+        {
+            return other;
+        }
+
+        return other.Merged is null ? this : Of(Merged.Merge(other.Merged));
     }
 
     private RowVersion? Find(in Stamp stamp)

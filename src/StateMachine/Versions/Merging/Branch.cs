@@ -16,8 +16,12 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// row has two branches, <c>{"x":2,"y":1}</c> and <c>{"x":1,"y":3}</c>, and readers see their join,
 /// <c>{"x":2,"y":3}</c>. If A's branch expires, they see B's alone.
 /// </remarks>
+/// <param name="Stamp">The write's time and writer.</param>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
-/// <param name="Seen">Its write and those that it was built on. What they added and it lacks was removed.</param>
+/// <param name="Seen">
+/// The version vector of this write and of those that it was built on. If a branch has seen the stamp of a value and
+/// lacks that value, it has removed or replaced it, and so the join drops it.
+/// </param>
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
     /// <summary>
@@ -77,9 +81,9 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     }
 
     /// <summary>
-    /// Chooses the form that a column has in the join, and returns a state of that form. Branches differ in it only if
-    /// the column was dropped and re-added with another rule while a writer still used the old rule. Then the form with
-    /// the latest concurrent write wins. Each form has a fixed number, its rank, and the higher rank breaks a tie.
+    /// Chooses the form that a column has in the join, and returns a column of that form. Usually all branches have the
+    /// same form. They differ only if the column was dropped and re-added with another rule, while some writer still
+    /// used the old rule. Then the form with the latest concurrent write wins.
     /// </summary>
     /// <remarks>
     /// Example: a plain column is re-added as a sum. A adds to the sum at time 7, and B, which does not know of that
@@ -87,16 +91,20 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// </remarks>
     private static MergedColumn? ChooseForm(List<ColumnState> states)
     {
+        // Rank is a number that identifies a column's form. The higher one breaks a tie.
         var present = states.FindAll(static state => state.Column is not null);
-        return present.MaxBy(state => (LatestConcurrentWrite(state.Column!, state.Seen), state.Column!.Rank)).Column;
+        var winner = present.MaxBy(state => (LatestConcurrentWrite(state, present), state.Column!.Rank));
+        return winner.Column;
+    }
 
-        // The column's latest write that some branch with another form had not seen; the default stamp for none.
-        Stamp LatestConcurrentWrite(MergedColumn column, VersionVector seen) =>
-            present
-                .Where(rival => rival.Column!.Rank != column.Rank)
-                .Select(rival => column.LatestUnseen(seen, rival.Seen))
-                .DefaultIfEmpty()
-                .Max();
+    /// <summary>
+    /// The latest write of a column that some branch with another form had not seen; the default stamp for none.
+    /// </summary>
+    private static Stamp LatestConcurrentWrite(ColumnState state, List<ColumnState> present)
+    {
+        var column = state.Column!;
+        var rivals = present.Where(other => other.Column!.Rank != column.Rank);
+        return rivals.Select(rival => column.LatestUnseen(state.Seen, rival.Seen)).DefaultIfEmpty().Max();
     }
 
     /// <summary>Joins a plain column: the latest value that no branch has replaced or removed.</summary>
@@ -121,23 +129,8 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             .Select(static state => (state.Seen, ((MergedColumn.Collection)state.Column!).Items))
             .ToList();
 
-        // 1. Start with the items that all branches have with the same writes. They need no decision.
-        var common = branches
-            .Skip(1)
-            .Aggregate(branches[0].Items, static (items, branch) => items.Intersect(branch.Items));
-        var joined = IndexOf(isMap, common);
-
-        // 2. Rarely, one item is stored in two spellings, such as 1 and 1.0, and the writes of both must be decided
-        // together. If a common item has a second spelling, step 1 is undone, and step 3 decides all items.
-        var remainingItems = branches.SelectMany(branch => branch.Items.Except(common));
-        var areTwoSpellingsCommon = joined.HasUnitedSpellings;
-        if (areTwoSpellingsCommon || remainingItems.Any(item => joined.Find(ItemName.Of(item.Text)) is not null))
-        {
-            common = ItemList.Empty;
-            joined = IndexOf(isMap, common);
-        }
-
-        // 3. Decide the other items, write by write.
+        // The common items need no decision, so the join starts with them. The others are decided write by write.
+        var (common, joined) = FindCommonItems(isMap, branches.ConvertAll(static branch => branch.Items));
         var differing = branches.ConvertAll(branch =>
             (branch.Seen, Items: IndexOf(isMap, ItemList.Empty.With(branch.Items.Except(common))))
         );
@@ -145,13 +138,29 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         return joined.ToColumn();
     }
 
+    /// <summary>
+    /// Finds the items that all branches have with the same writes, as a list and as an editable index. This only saves
+    /// work, so it returns none in the rare case that one of them is also stored in a second spelling, such as 1 and
+    /// 1.0. The writes of both spellings must be decided together.
+    /// </summary>
+    private static (ItemList Items, ItemIndex Index) FindCommonItems(bool isMap, List<ItemList> branches)
+    {
+        var common = branches.Skip(1).Aggregate(branches[0], static (shared, items) => shared.Intersect(items));
+        var index = IndexOf(isMap, common);
+
+        // The second spelling is either common too, or among the other items.
+        var otherItems = branches.SelectMany(items => items.Except(common));
+        var hasSecondSpelling =
+            index.HasUnitedSpellings || otherItems.Any(item => index.Find(ItemName.Of(item.Text)) is not null);
+        return hasSecondSpelling ? (ItemList.Empty, IndexOf(isMap, ItemList.Empty)) : (common, index);
+    }
+
     /// <summary>Adds each write of an item, unless a branch has seen that write and no longer has it.</summary>
     private static void AddSurvivingWrites(ItemIndex joined, List<(VersionVector Seen, ItemIndex Items)> branches)
     {
         foreach (var (_, items) in branches)
         {
-            var allNames = items.NamesExcept([]);
-            foreach (var name in allNames)
+            foreach (var name in items.AllNames())
             {
                 foreach (var (stamp, value) in items.Find(name)!.Writes)
                 {

@@ -25,8 +25,9 @@ internal readonly record struct ItemName(string Identity, string Text)
 internal sealed record OpenItem(string Text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> Writes);
 
 /// <summary>
-/// A mutable view of the items of a set or a map column. They are keyed by their <see cref="JsonIdentity"/>, a
-/// canonical text, so that different spellings of one JSON value are one item.
+/// A mutable view of the items (elements or members) of a set or a map column, which a write or a merge of the row
+/// edits. They are keyed by their <see cref="JsonIdentity"/>, a canonical text, so that different spellings of one JSON
+/// value, such as 1 and 1.0, are one item.
 /// </summary>
 /// <remarks>
 /// A large set has many items, of which a write changes few, and decoding an item is slow. So each item is in one of
@@ -107,23 +108,19 @@ internal sealed class ItemIndex
                 .Where(member => !IsUnchanged(QuotedNameOf(member), JsonIdentity.BytesOf(member.Value), unchanged))
                 .Select(ItemOf);
 
-    /// <summary>The names of all items, except for the stored ones at these positions.</summary>
+    /// <summary>The names of all items, which are opened for that.</summary>
+    public List<ItemName> AllNames() => NamesExcept([]);
+
+    /// <summary>The names of all items, except for the stored ones at these positions, which are not opened.</summary>
     public List<ItemName> NamesExcept(HashSet<int> positions)
     {
-        // Open all wanted items, and then list the open ones. An excluded item may be open from an earlier call, and
-        // must be filtered out of that list.
+        // Only an open item has its identity, so the result is taken from _open. That may also have items at the
+        // excluded positions, which an earlier call has opened.
         var excludedButOpen = _openedPositions
             .Where(positions.Contains)
             .Select(position => JsonIdentity.Of(_stored.Items[position].Text))
             .ToHashSet(StringComparer.Ordinal);
-        for (var position = 0; position < _stored.Items.Count; position++)
-        {
-            if (!positions.Contains(position))
-            {
-                Open(position);
-            }
-        }
-
+        OpenAllExcept(positions);
         return
         [
             .. _open
@@ -165,13 +162,13 @@ internal sealed class ItemIndex
     public void Set(ItemName name, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
         _open[name.Identity] = new OpenItem(Find(name)?.Text ?? name.Text, Item.NoWrites.SetItem(stamp, memberValue));
 
-    /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
+    /// <summary>Removes an item, unless it was added again by a write that the remover had not seen.</summary>
+    /// <param name="seen">The version vector of the writes that the remover had seen; null for all writes.</param>
     public void Remove(ItemName name, VersionVector? seen = null)
     {
         var item = Find(name);
         if (item is not null && seen is not null)
         {
-            // The item stays if it has writes that the remover had not seen.
             var unseenWrites = item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp)));
             if (!unseenWrites.IsEmpty)
             {
@@ -193,8 +190,8 @@ internal sealed class ItemIndex
         );
         foreach (var position in _openedPositions)
         {
-            // Unless its text is among the open items, it was removed, or has another spelling now. A change without
-            // writes removes it from the stored list.
+            // A stored text that no open item has was removed, or has another spelling now. ItemList.With removes
+            // an item that is given without writes.
             changes.TryAdd(_stored.Items[position].Text, Item.NoWrites);
         }
 
@@ -229,7 +226,18 @@ internal sealed class ItemIndex
         return isUnchanged;
     }
 
-    // Moves a stored item among the open ones, unless that has happened before.
+    private void OpenAllExcept(HashSet<int> positions)
+    {
+        for (var position = 0; position < _stored.Items.Count; position++)
+        {
+            if (!positions.Contains(position))
+            {
+                Open(position);
+            }
+        }
+    }
+
+    // Decodes a stored item into _open, once. If another spelling of it is open already, their writes are united.
     private void Open(int position)
     {
         if (!_openedPositions.Add(position))

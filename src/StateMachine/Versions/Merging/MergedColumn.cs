@@ -13,6 +13,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <remarks>
 /// The <c>Merge</c> and <c>Write</c> methods here serve only rows in the older form of version 0.2.0, which has one
 /// state for each column. Newer rows have a <see cref="Branch"/> for each concurrent write, with its own columns.
+/// A stamp identifies a write by its time and its writer's id (origin). A replica's version vector tells which stamps
+/// it has seen.
 /// </remarks>
 internal abstract record MergedColumn
 {
@@ -60,20 +62,24 @@ internal abstract record MergedColumn
         VersionVector otherSeen
     )
     {
-        // At least one state is not null. If the forms differ, the one with the lower rank counts as not written. A
-        // single state is still merged with null, because a set or a map must lose the items that the other replica has
-        // seen and no longer has.
+        // Only one side counts if the other lacks the column, or has a form of a lower rank. It is still merged, with
+        // null, because a set or a map must lose the items that the other replica has seen and no longer has.
         if (one is null || other?.Rank > one.Rank)
         {
-            return other!.Merge(other: null, seen: otherSeen, otherSeen: seen);
+            // Only the second counts. The caller never passes two nulls.
+            return other!.MergeSameForm(other: null, seen: otherSeen, otherSeen: seen);
         }
 
         var otherOfSameForm = other?.Rank == one.Rank ? other : null;
-        return one.Merge(otherOfSameForm, seen, otherSeen);
+        return one.MergeSameForm(otherOfSameForm, seen, otherSeen);
     }
 
     /// <summary>Merges this state with another of the same form, or with null if the other replica has none.</summary>
-    private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen);
+    private protected abstract MergedColumn MergeSameForm(
+        MergedColumn? other,
+        VersionVector seen,
+        VersionVector otherSeen
+    );
 
     /// <summary>A register in which the latest value wins.</summary>
     /// <param name="Stamp">When it was written.</param>
@@ -84,7 +90,7 @@ internal abstract record MergedColumn
 
         internal override int Rank => 0;
 
-        private protected override MergedColumn Merge(
+        private protected override MergedColumn MergeSameForm(
             MergedColumn? other,
             VersionVector seen,
             VersionVector otherSeen
@@ -131,7 +137,11 @@ internal abstract record MergedColumn
             return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(newPart))));
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
+        private protected override MergedColumn MergeSameForm(
+            MergedColumn? other,
+            VersionVector seen,
+            VersionVector otherSeen
+        )
         {
             if (other is not Sum otherState)
             {
@@ -176,41 +186,7 @@ internal abstract record MergedColumn
     public sealed record Collection(bool IsMap, ItemList Items) : MergedColumn
     {
         /// <summary>The JSON array of the elements, or the object with each member's latest value.</summary>
-        public override ReadOnlyMemory<byte>? Value
-        {
-            get
-            {
-                // The brackets, and a comma between two items. Each member of a map also has a colon.
-                var length = 2 + Math.Max(0, Items.Count - 1);
-                for (var index = 0; index < Items.Count; index++)
-                {
-                    length += Items[index].Utf8Text.Length + (IsMap ? 1 + Items[index].LastWrite.Value.Length : 0);
-                }
-
-                var value = GC.AllocateUninitializedArray<byte>(length);
-                var json = new SpanWriter(value);
-                json.U8(IsMap ? (byte)'{' : (byte)'[');
-                for (var index = 0; index < Items.Count; index++)
-                {
-                    if (index > 0)
-                    {
-                        json.U8((byte)',');
-                    }
-
-                    json.Bytes(Items[index].Utf8Text);
-                    if (IsMap)
-                    {
-                        json.U8((byte)':');
-                        json.Bytes(Items[index].LastWrite.Value.Span);
-                    }
-                }
-
-                json.U8(IsMap ? (byte)'}' : (byte)']');
-                json.AssertFull();
-                // Bytes of a member's value that are no UTF-8 become replacement characters.
-                return Utf8.IsValid(value) ? value : Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(value));
-            }
-        }
+        public override ReadOnlyMemory<byte>? Value => ToJson();
 
         internal override int Rank => IsMap ? 3 : 2;
 
@@ -249,30 +225,79 @@ internal abstract record MergedColumn
             };
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
+        private protected override MergedColumn MergeSameForm(
+            MergedColumn? other,
+            VersionVector seen,
+            VersionVector otherSeen
+        )
         {
             var changes = new List<Item>();
             var otherItems = (other as Collection)?.Items ?? ItemList.Empty;
             foreach (var (item, otherItem) in Items.Differences(otherItems))
             {
-                // Each side's writes of the item, by their stamps. A side that lacks the item has null, and no writes.
-                var writes = Item.NoWrites.SetItems(item?.Writes ?? []);
-                var otherWrites = Item.NoWrites.SetItems(otherItem?.Writes ?? []);
-                // A dot is the stamp of a write. One that only one side has stays, unless the other side has seen it,
-                // and so must have removed it.
-                var kept = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);
-                var merged = kept.ToImmutableSortedDictionary(
-                    static dot => dot,
-                    dot => writes.TryGetValue(dot, out var memberValue) ? memberValue : otherWrites[dot]
-                );
-                // If no write is left, this change removes the item.
-                changes.Add(Item.Of((item ?? otherItem!.Value).Text, merged));
+                changes.Add(MergeItem(item, seen, otherItem, otherSeen));
             }
 
             return this with
             {
                 Items = Items.With(changes),
             };
+        }
+
+        /// <summary>
+        /// Merges the writes of one item, which is null on a side that lacks it. A write that only one side has stays,
+        /// unless the other side has seen it, and so must have removed it.
+        /// </summary>
+        /// <returns>The item. If no write is left, <c>ItemList.With</c> takes it as a removal.</returns>
+        private static Item MergeItem(Item? item, VersionVector seen, Item? otherItem, VersionVector otherSeen)
+        {
+            // These map the stamp of each write to the member's value.
+            var writes = Item.NoWrites.SetItems(item?.Writes ?? []);
+            var otherWrites = Item.NoWrites.SetItems(otherItem?.Writes ?? []);
+            var keptStamps = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);
+            var merged = keptStamps.ToImmutableSortedDictionary(
+                static stamp => stamp,
+                stamp => writes.TryGetValue(stamp, out var memberValue) ? memberValue : otherWrites[stamp]
+            );
+            return Item.Of((item ?? otherItem!.Value).Text, merged);
+        }
+
+        private byte[] ToJson()
+        {
+            var value = GC.AllocateUninitializedArray<byte>(JsonLength());
+            var json = new SpanWriter(value);
+            json.U8(IsMap ? (byte)'{' : (byte)'[');
+            for (var index = 0; index < Items.Count; index++)
+            {
+                if (index > 0)
+                {
+                    json.U8((byte)',');
+                }
+
+                json.Bytes(Items[index].Utf8Text);
+                if (IsMap)
+                {
+                    json.U8((byte)':');
+                    json.Bytes(Items[index].LastWrite.Value.Span);
+                }
+            }
+
+            json.U8(IsMap ? (byte)'}' : (byte)']');
+            json.AssertFull();
+            // Bytes of a member's value that are no UTF-8 become replacement characters.
+            return Utf8.IsValid(value) ? value : Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(value));
+        }
+
+        private int JsonLength()
+        {
+            // The brackets, and a comma between two items. Each member of a map also has a colon.
+            var length = 2 + Math.Max(0, Items.Count - 1);
+            for (var index = 0; index < Items.Count; index++)
+            {
+                length += Items[index].Utf8Text.Length + (IsMap ? 1 + Items[index].LastWrite.Value.Length : 0);
+            }
+
+            return length;
         }
     }
 }

@@ -54,9 +54,12 @@ public sealed partial class MergedEdit
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
         var sum = SumOf(name);
-        // If the client has read the current sum, the exact total is used, because the displayed one may be clamped.
+        // The context has the sum as it was displayed, which is clamped if it has too many digits. So if it still
+        // displays the same, take the exact total instead.
         var hasReadCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
-        var change = Minus(value, hasReadCurrent ? sum.Total() : read!.SumOf(name));
+        ReadOnlySpan<byte> sumAsRead = hasReadCurrent ? sum.Total() : read!.SumOf(name);
+        var change = Minus(value, sumAsRead);
+
         // A number with too many digits to be added changes nothing.
         if (SumParts.IsWithinLimits(value) && !IsZero(change))
         {
@@ -67,17 +70,39 @@ public sealed partial class MergedEdit
         _columns[name] = sum.WithScaleOf(value, _writerStamp);
     }
 
-    // Writes the items that the client has added or changed, and removes those that it has left out.
+    /// <summary>Writes the items that the client has added or changed, and removes those that it left out.</summary>
+    /// <remarks>
+    /// Example: the set is [a, b, c], and a client without a context puts [a, b, d]. The items a and b are skipped, d
+    /// is written, and c, which is neither skipped nor written, is removed.
+    /// </remarks>
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var items = OpenCollection(name);
 
-        // Decoding an item is slow. So without a context, the items that are stored with exactly the same bytes are
-        // skipped in both loops. ChangedItemsOf collects their positions while it is enumerated.
+        // Decoding an item is slow. So without a context, ChangedItemsOf skips those that are stored with exactly the
+        // same bytes. It fills skippedPositions while SetChangedItems enumerates its result.
         var skippedPositions = new HashSet<int>();
         var candidates = read is null ? items.ChangedItemsOf(value, skippedPositions) : ItemIndex.ItemsOf(value);
+        var specified = SetChangedItems(name, items, candidates, read);
 
-        // memberValue is the value of a map's member, and is empty for an element of a set.
+        var removableWrites = WritesSeenByClient(name, read);
+        var omittedItems = items.NamesExcept(skippedPositions).Where(item => !specified.Contains(item.Identity));
+        foreach (var omitted in omittedItems)
+        {
+            items.Remove(omitted, removableWrites);
+        }
+    }
+
+    /// <summary>Writes those of the candidates that the client has changed.</summary>
+    /// <param name="candidates">Each item, with its value if it is a map's member; for a set that is empty.</param>
+    /// <returns>The identities of all candidates, changed or not.</returns>
+    private HashSet<string> SetChangedItems(
+        string name,
+        ItemIndex items,
+        IEnumerable<(ItemName Name, ReadOnlyMemory<byte> Value)> candidates,
+        ReadContext? read
+    )
+    {
         var specified = new HashSet<string>(StringComparer.Ordinal);
         foreach (var (item, memberValue) in candidates)
         {
@@ -89,11 +114,7 @@ public sealed partial class MergedEdit
             }
         }
 
-        var removableWrites = WritesSeenByClient(name, read);
-        foreach (var omitted in items.NamesExcept(skippedPositions).Where(item => !specified.Contains(item.Identity)))
-        {
-            items.Remove(omitted, removableWrites);
-        }
+        return specified;
     }
 
     // Of an item's concurrent writes, reads show the last one.
@@ -111,8 +132,8 @@ public sealed partial class MergedEdit
             return null;
         }
 
-        // A row that is older than the column shows default items in it, which no client wrote. They all have one fixed
-        // stamp, the column's seed. Whoever has read the row has seen them too.
+        // Say the set was added with the default ["new"] after the row was written. A read shows "new", so the client
+        // may remove it. But no client wrote it: it has a fixed stamp (SeedOf), which the context may lack.
         var hasReadExistingRow = !read.Seen.Origins.IsEmpty;
         return hasReadExistingRow ? read.Seen.With(SeedOf(column)) : read.Seen;
     }

@@ -3,23 +3,30 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// MergedEdit builds one write of a row that is merged column by column. This part handles the columns that were added
-// after the row was written. Such a row does not store the column, and shows its "earlier value", which the table
-// defines. The first write that changes the column stores that value, in a way that counts once however many writers
-// do so concurrently:
-// - In a sum, it becomes the base: a part that all writers share, unlike the parts that each of them adds.
-// - In a set or a map, its items get a fixed stamp, the column's seed. Example: a set is added with the earlier value
-//   ["new"]. One writer removes "new". A concurrent writer stores it under the seed, which the first has seen, so the
-//   merge does not bring it back.
+// MergedEdit builds one write of a row that is merged column by column. This part handles three kinds of values that
+// the write finds, and that no concurrent write may count twice or bring back:
+// 1. The "earlier value" of a column that was added after the row was written. The row does not store the column, and
+//    shows that value from the table's definition. The first write that changes the column stores it.
+// 2. The values of a deleted row that this write creates again.
+// 3. The value of a column that was dropped, and added again with another merge rule.
+//
+// Two terms describe how a merge combines columns:
+// - A sum is a "base", which all writers share, plus a "part" for what each writer has added.
+// - Each item of a set or a map has the stamp (time and writer) of its write. If one side has seen that stamp and lacks
+//   the item, the merge takes the item as removed.
 //
 // _row is the row before this write, and _columns are its columns as this write changes them. _forms has each
-// column's merge rule and earlier value. _seen is the version vector of the writes that this one builds on.
+// column's merge rule and earlier value. _seen is the version vector of the stamps that this write has seen.
 public sealed partial class MergedEdit
 {
     /// <summary>
-    /// The seed stamp of a column: the stamp of the value that rows from before the column was added show in it. It is
-    /// the same for all writers, so that the value counts once. Its time is so early that any write wins over it.
+    /// The seed of a column: a made-up stamp for its earlier value, which no client wrote. It is the same for all
+    /// writers, and so early that any write wins over it.
     /// </summary>
+    /// <remarks>
+    /// Example: a set is added with the earlier value ["new"]. A removes "new". Concurrently B adds "old", and so
+    /// stores "new" under the seed. A has seen the seed, so the merge does not bring "new" back.
+    /// </remarks>
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
 
@@ -30,7 +37,7 @@ public sealed partial class MergedEdit
     private ReadOnlyMemory<byte> EarlierOf(string name) =>
         _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
 
-    // Returns the state of a sum. If the row lacks the column, it starts as its earlier value.
+    // Returns the state of a sum. If the row lacks the column, its earlier value becomes the base, which counts once.
     private MergedColumn.Sum SumOf(string name)
     {
         if (_columns.GetValueOrDefault(name) is MergedColumn.Sum stored)
@@ -102,12 +109,12 @@ public sealed partial class MergedEdit
         var oldSum = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
         if (hasEarlierValue)
         {
-            // A concurrent writer may store the earlier value as the base, even if this row has no base. Give the sum
-            // one, so that Cleared replaces it with a 0 that wins over that writer's.
+            // Say the earlier value is 10, and this row has never stored it. A concurrent writer stores 10 as the base,
+            // and a merge would add that to the new row. Cleared overrides such a base only if this sum has one too.
             oldSum = oldSum.WithDefaultBase("0"u8);
         }
 
-        // Cleared negates the part of each writer in _seen, and sets the base to 0 if there is one.
+        // Cleared negates the part of each writer in _seen, and replaces a base with a newer one of 0.
         return oldSum.Cleared(_seen);
     }
 
@@ -129,9 +136,12 @@ public sealed partial class MergedEdit
             if (column.ConvertTo(form.Rule, SeedOf(name)) is { } converted)
             {
                 _columns[name] = converted;
-                // A sum, set or map that becomes a plain value has no single writer, so it gets the seed as its stamp.
-                // Like any stamp in this write's columns, that must be in its version vector.
-                _seen = converted is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
+                if (converted is MergedColumn.Latest)
+                {
+                    // This plain value was a sum, a set or a map, and so had no single stamp. It has got the seed,
+                    // which this write must have seen, like every stamp in its columns.
+                    _seen = _seen.With(SeedOf(name));
+                }
             }
         }
     }

@@ -14,8 +14,12 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <c>Sum</c> with a part for each writer, or a set or a map (<c>Collection</c>) with stamps for each item. The result
 /// is a branch: all columns as this write leaves them, and the version vector of the writes that it was built on.
 /// <para>
+/// A stamp is a write's time and its writer's id (origin). A version vector has the latest time of each origin, and
+/// "has seen" all stamps up to those. A merge takes a value as removed if a branch has seen its stamp but lacks it.
+/// </para>
+/// <para>
 /// This file has the steps of a write. <c>MergedEdit.Columns.cs</c> sets single columns, and
-/// <c>MergedEdit.EarlierValues.cs</c> handles columns that were added, or added again, after the row was written.
+/// <c>MergedEdit.EarlierValues.cs</c> handles values that the row has from its past, or from its table's definition.
 /// </para>
 /// </remarks>
 public sealed partial class MergedEdit
@@ -38,14 +42,12 @@ public sealed partial class MergedEdit
     // The sets and maps that this write has opened. End moves them into the columns.
     private readonly Dictionary<string, ItemIndex> _editedCollections = new(StringComparer.Ordinal);
 
-    // The stamp that the caller gave. It becomes the row's last stamp.
+    // The stamp that the caller gave, and the one that this write's values get. They are equal, unless an earlier write
+    // of the same origin has expired (see WriterIdOf).
     private readonly Stamp _originalStamp;
-
-    // The stamp of the values that this write sets. It equals _originalStamp, except in one rare case after an expiry,
-    // where WriterIdOf replaces the origin.
     private readonly Stamp _writerStamp;
 
-    // The writes that this one builds on, and itself.
+    // The version vector of the new branch: the writes that this one builds on, and itself.
     private VersionVector _seen;
 
     /// <summary>Starts a write.</summary>
@@ -57,10 +59,7 @@ public sealed partial class MergedEdit
         _row = row;
         _originalStamp = stamp;
         _forms = forms;
-        // A write claims to have seen the writes that it is built on, and a merge takes whatever it lacks of them as
-        // removed. A live row's columns come only from its live writes, so it claims only what those have seen
-        // (SeenByWrites). A deleted row starts empty, and is meant to replace everything (Seen).
-        var builtOn = row.Exists ? row.SeenByWrites : row.Seen;
+        var builtOn = WritesToBuildOn(row);
         _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin, row.Seen, builtOn));
         _seen = builtOn.With(_writerStamp);
         _columns = (row.Exists ? row.Columns : MergedRow.None.Columns).ToBuilder();
@@ -91,10 +90,9 @@ public sealed partial class MergedEdit
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
-        // To find the client's changes, its values are compared with those that it has read, which the context lists
-        // (HasCells). The context of a large row has only a digest of them. It is then ignored, as it is for a missing
-        // row, and the values are compared with the current row. That is safe, because the caller has checked by the
-        // digest that the row is unchanged (ReadContext.IsUsableFor).
+        // The context helps only if the row exists, and the context lists the values that were read. That of a large
+        // row does not. But then the caller has checked that the row is still as it was read (IsUsableFor), so the
+        // current row serves as well.
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
@@ -111,7 +109,8 @@ public sealed partial class MergedEdit
     }
 
     /// <summary>
-    /// Creates a missing row from its defaults, before the steps. They count once, however many writers create the row.
+    /// Creates a missing row from its defaults, so that patches and additions have a row to change. If two writers do
+    /// so concurrently, the defaults count once: with the default 10, two additions of 1 give 12, not 22.
     /// </summary>
     /// <param name="json">The row, a JSON object.</param>
     public void CreateFromDefaults(ReadOnlyMemory<byte> json)
@@ -131,9 +130,10 @@ public sealed partial class MergedEdit
                         .WithDefaultBase(JsonIdentity.BytesOf(value))
                         .WithScaleOf(JsonIdentity.BytesOf(value), _writerStamp);
                     break;
-                // In a row that never existed, the default gets the earliest time, so that any concurrent write beats
-                // it. After a delete, another branch may cover that early stamp, and a join would drop the default.
                 case ColumnRule.Newest when isFirstWrite:
+                    // The default gets the earliest time, so that any concurrent write of the column beats it. A row
+                    // that was deleted can't do that: a surviving branch may have seen a later stamp of this writer,
+                    // and the merge would take the default as removed.
                     _columns[name] = new MergedColumn.Latest(
                         Stamp.At(BeforeWrites, _writerStamp.Origin),
                         JsonIdentity.BytesOf(value).ToArray()
@@ -224,12 +224,21 @@ public sealed partial class MergedEdit
         return new MergedRow(seen, [_writerStamp], _originalStamp, head, _columns.ToImmutable());
     }
 
+    /// <summary>The earlier writes that a new write of the row will have seen.</summary>
+    /// <remarks>
+    /// For a deleted row these are all its writes, because the new one replaces everything. For a live row, they are
+    /// only those that its columns come from. Example: of the concurrent writes A and B, A has expired here, so the new
+    /// write lacks A's values. Elsewhere, a write C has built on A, and still has them. If the new write had seen A,
+    /// its merge with C would take those values as removed.
+    /// </remarks>
+    private static VersionVector WritesToBuildOn(MergedRow row) => row.Exists ? row.SeenByWrites : row.Seen;
+
     private static ItemName NameOf(ReadOnlyMemory<byte> element) =>
         new(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span));
 
     /// <summary>
-    /// Removes the columns that a put omits. With a context, it removes only the plain values that the client has seen.
-    /// The other plain values were written after its read, and a sum, a set or a map may have been.
+    /// Removes the columns that a put omits. With a context, it keeps what may have been written after the client's
+    /// read: all sums, sets and maps, and each plain value whose stamp the client has not seen.
     /// </summary>
     private void RemoveOmittedColumns(HashSet<string> specified, ReadContext? read)
     {
@@ -269,8 +278,8 @@ public sealed partial class MergedEdit
     /// <remarks>
     /// Example: A adds "x" to a set at time 5. That branch expires here, while a concurrent one of B keeps the row
     /// alive. At time 9, A writes again, built only on B's branch. With the id A, the new branch's version vector would
-    /// have {A: 9}, which also covers time 5. If the old branch is still alive at another replica, a merge would then
-    /// conclude that A has removed "x". So A writes under the next id of a fixed sequence instead.
+    /// have {A: 9}, which also covers time 5. If a write on another replica has built on the old branch, a merge with
+    /// it would conclude that A has removed "x". So A writes under the next id of a fixed sequence instead.
     /// </remarks>
     private static ulong WriterIdOf(ulong origin, VersionVector seenByRow, VersionVector builtOn)
     {

@@ -17,18 +17,19 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// and the other adds 2 likes. After the merge both show <c>{"name":"Eve","likes":3}</c>.
 /// </para>
 /// <para>
-/// Version 0.2.0 knows no branches. As long as a reader may run it, a row keeps the older form, for which
-/// <see cref="IsBranched"/> is false. <c>MergedRow.Unbranched.cs</c> has the code for that form.
+/// A row has one of two forms. With branches, it stores those and its <c>Sums</c>, and derives <c>Columns</c>,
+/// <c>Writes</c> and <c>Head</c> from them. The older form (<c>MergedRow.Unbranched.cs</c>) is the reverse: it stores
+/// those three, and derives branches and sums. A row keeps that form as long as a reader may run version 0.2.0.
 /// </para>
 /// </remarks>
 public sealed partial class MergedRow
 {
-    // The stored branches and sums. Both are unset in the older form, which stores its columns instead.
+    // Both are unset in the older form.
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
-    // These cache Columns and Content. Most rows are only merged or sent on, which needs neither. In the older form,
-    // _columns is no cache but the stored state, which the constructor sets.
+    // These are derived on first use, because most rows are only merged or sent on, which needs neither. Only the older
+    // form gets its _columns from the constructor.
     private ImmutableSortedDictionary<string, MergedColumn>? _columns;
     private byte[]? _content;
 
@@ -58,10 +59,10 @@ public sealed partial class MergedRow
             ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal)
         );
 
-    /// <summary>The version vector of the row's writes.</summary>
+    /// <summary>The version vector of all writes and deletes that this state has received.</summary>
     public VersionVector Seen { get; }
 
-    /// <summary>The stamp of the latest write or delete.</summary>
+    /// <summary>The stamp (time and writer) of the latest write or delete.</summary>
     public Stamp Last { get; }
 
     /// <summary>
@@ -157,8 +158,8 @@ public sealed partial class MergedRow
         return survivors.IsEmpty ? new MergedRow(Seen.With(stamp), writes: [], stamp, head, Columns) : this;
     }
 
-    /// <summary>Returns a copy with other heads, in the form with branches.</summary>
-    /// <param name="headOf">Maps a write and its head to the new head; null removes that write.</param>
+    /// <summary>Changes the expiry of writes, or removes expired ones. The result has the form with branches.</summary>
+    /// <param name="headOf">Maps a write's stamp and head to its new head; null removes that write.</param>
     public MergedRow WithHeads(Func<Stamp, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> headOf) =>
         Of(
             Seen,

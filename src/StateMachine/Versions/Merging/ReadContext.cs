@@ -7,21 +7,28 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// A summary of what a client has read of a merged row. The client sends it back with a put, which then changes only
-/// the cells that differ from it. A read calls <c>Of</c> and <c>Write</c>. A put calls <c>Read</c> and
-/// <c>IsUsableFor</c>, and then <c>MergedEdit</c> asks for single cells. All numbers are little-endian.
-/// <code>
-/// token = base64url(format:u8 (2), seen, columns:u32, whole:u8, by whole: cells (1) or digest:u64 (0), check:u32)
-/// cells = count:u16, hash:u64 × count, count:u16, (hash:u64, length:u16, number) × count
-/// </code>
-/// A cell is a column's value, an element of a set, or a member of a map. The second list has the sums, by their names.
-/// <c>seen</c> is the version vector, <c>columns</c> a hash of the schema, and <c>whole</c> says whether the cells
-/// follow or only their digest. <c>check</c> is a hash of the token and of its row's id.
+/// A summary of what a client has read of a row that is merged column by column. The client gets it as a token, and
+/// sends that back with a put, which then writes only the cells that the client has changed. A cell is a column's
+/// value, an element of a set, or a member of a map. A read calls <c>Of</c> and <c>Write</c>. A put calls <c>Read</c>
+/// and <c>IsUsableFor</c>, and then <c>MergedEdit</c> asks for single cells.
 /// </summary>
 /// <remarks>
 /// For example, a client reads <c>{"x":1,"y":1}</c>, and another writer then sets y to 2. The client puts
 /// <c>{"x":5,"y":1}</c> with its context. Its y equals the cell that it read, so only x is written, and the row becomes
 /// <c>{"x":5,"y":2}</c>.
+/// <para>
+/// The token lists a hash of each cell. If those would make it too long, it has only one hash of them all, the digest.
+/// A put is then accepted only if the row has not changed. All numbers are little-endian.
+/// </para>
+/// <code>
+/// token   = base64url(format:u8 (2), seen, columns:u32, whole:u8, (cells, sums) or digest:u64, check:u32)
+/// seen    = the version vector of the writes that were read
+/// columns = a hash of the table's schema
+/// whole   = 1 if cells and sums follow, 0 if the digest does (HasCells)
+/// cells   = count:u16, hash:u64 × count
+/// sums    = count:u16, (hash of the column's name:u64, length:u16, the sum as text) × count
+/// check   = a hash of the token and of its row's id
+/// </code>
 /// </remarks>
 public sealed class ReadContext
 {
@@ -81,9 +88,9 @@ public sealed class ReadContext
     {
         ReadOnlySpan<byte> bytes = Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
 
-        // A token has at least the format and the four bytes of the check.
+        var hasFormatAndCheck = bytes.Length >= sizeof(byte) + CheckLength && bytes[0] == Format;
         if (
-            bytes is not [Format, _, _, _, _, ..]
+            !hasFormatAndCheck
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId)
         )
         {
@@ -134,16 +141,25 @@ public sealed class ReadContext
     }
 
     /// <summary>
-    /// Whether a put can be compared with this context: the table's columns are the same, and a row that was too large
-    /// to list its cells has not changed. A row that no longer exists has nothing to compare.
+    /// Whether a put can find the client's changes by this context. The table's columns must be the same. If the
+    /// context has only a digest, the row must also be unchanged, unless it no longer exists.
     /// </summary>
-    public bool IsUsableFor(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
-        _schemaHash == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
+    public bool IsUsableFor(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms)
+    {
+        if (_schemaHash != HashOf(forms))
+        {
+            return false;
+        }
+
+        return HasCells || !row.Exists || Of(row, forms)._digest == _digest;
+    }
 
     /// <summary>Whether the client has read all of a row's live writes.</summary>
     public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
 
-    /// <summary>Whether the client has read a cell.</summary>
+    /// <summary>
+    /// Whether the client has read a cell. An identity is the canonical text of a JSON value, so 1.50 equals 1.5.
+    /// </summary>
     /// <param name="item">The identity of the element or of the member's name; empty for a whole column.</param>
     /// <param name="value">The identity of the column's or member's value; empty for an element.</param>
     internal bool Has(string column, string item, string value) => _cells.Contains(HashOf(column, item, value));
@@ -187,8 +203,7 @@ public sealed class ReadContext
     private static uint HashOf(IReadOnlyDictionary<string, ColumnForm> forms) =>
         forms.Aggregate(0u, static (hash, column) => hash ^ (uint)HashOf(column.Key, column.Value.Rule.Name(), ""));
 
-    // The hash of one cell; see Has for the arguments. An identity is a canonical text of a JSON value, so that 1.50
-    // and 1.5 hash alike.
+    // The hash of one cell; see Has for the arguments.
     private static ulong HashOf(string column, string item, string value) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes($"{column}\0{item}\0{value}"));
 

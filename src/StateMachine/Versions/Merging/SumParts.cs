@@ -6,14 +6,15 @@ using Sum = RaftCluster.StateMachine.Versions.Merging.MergedColumn.Sum;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The operations on a sum column: a counter whose value is the total of its parts. <c>Parts</c> maps a key to an
-/// amount as decimal text (<c>Part</c>), and to the version of that amount (<c>Number</c>), which rises with each
-/// change. For each key, a merge keeps the amount with the higher version. There are four kinds of keys:
+/// The operations on a sum column: a counter that several writers change concurrently. Its value is the total of its
+/// parts, and each writer changes only its own part, so a merge loses no addition. <c>Parts</c> maps a key to a pair of
+/// a version (<c>Number</c>), which rises with each change, and an amount as decimal text (<c>Part</c>). For each key,
+/// a merge keeps the pair with the higher version. There are four kinds of keys:
 /// <code>
-/// A      (an origin)       all that this writer has added
-/// ~A     (its complement)  the negative amount that cancels those additions
-/// base   (0)               what a default or an assignment has set
-/// scale  (2^63)            a zero such as 0.00, whose spelling records how many decimal places the sum shows
+/// A      a writer's id (its origin)  all that this writer has added
+/// ~A     the complement of that id   the negative amount that cancels those additions
+/// base   0                           what a default or an assignment has set
+/// scale  2^63                        a zero such as 0.00, which records how many decimal places the sum shows
 /// </code>
 /// </summary>
 /// <remarks>
@@ -43,10 +44,10 @@ public static class SumParts
     /// </summary>
     internal static ReadOnlyMemory<byte> Format(this Sum sum)
     {
-        // The total is decimal text, such as -12.50.
+        // The total is decimal text. -12.50 has 2 decimals, and an integer part of the length 3.
         var total = sum.Total();
         var decimals = DecimalsOf(total);
-        var integerLength = decimals == 0 ? total.Length : total.Length - decimals - 1;
+        var integerLength = decimals == 0 ? total.Length : total.Length - decimals - ".".Length;
         var sign = total[0] == '-' ? "-" : "";
         if (integerLength - sign.Length > DecimalText.MaximumDigits)
         {
@@ -65,8 +66,8 @@ public static class SumParts
     }
 
     /// <summary>
-    /// Returns a copy that shows as many decimal places as <paramref name="value"/>, without the trailing zeros that
-    /// earlier parts would leave.
+    /// Returns a copy that shows as many decimal places as <paramref name="value"/>. For example, a client puts 2 over
+    /// 1.25. The parts then add up to 2.00, and the scale 0 makes the sum show 2.
     /// </summary>
     internal static Sum WithScaleOf(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
@@ -94,7 +95,7 @@ public static class SumParts
         return new Sum(parts);
     }
 
-    /// <summary>Returns a copy whose base is replaced by a default.</summary>
+    /// <summary>Returns a copy with a default as its base. A concurrent assignment wins over that.</summary>
     internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) =>
         sum.WithBase(DefaultBaseVersion, number);
 
@@ -113,22 +114,20 @@ public static class SumParts
     }
 
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
-    /// <param name="writers">Covers all writers that have a part in it.</param>
+    /// <param name="writers">A version vector with all writers of the sum. It tells their keys from the others.</param>
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
-        // This skips the base, the scale and earlier cancellations, whose keys are not origins.
         var partsOfWriters = sum.Parts.Where(part => writers.HasOrigin(part.Key));
         foreach (var (origin, (version, amount)) in partsOfWriters)
         {
             // A cancellation has the version of the part that it cancels. So if one writer cancels B's 3, and another
             // B's later 5, the merge keeps -5.
             var negated = Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(amount)));
-            parts = parts.SetItem(~origin, (version, negated));
+            parts = parts.SetItem(CancellationKeyOf(origin), (version, negated));
         }
 
-        // The base is not cancelled by another part, but overwritten with 0. As for a default, its version rises only
-        // by 1, so a later assignment wins over it.
+        // A base is overwritten with 0, as by a default. That beats the old base, but not a later assignment.
         return parts.ContainsKey(BaseKey) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
     }
 
@@ -137,6 +136,8 @@ public static class SumParts
     /// </summary>
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, VersionVector writers, in Stamp stamp) =>
         sum.Cleared(writers).WithBase(VersionOf(stamp), value);
+
+    private static ulong CancellationKeyOf(ulong origin) => ~origin;
 
     // The higher version wins, and the greater text breaks a tie.
     private static bool IsNewer((long Number, string Part) part, (long Number, string Part) existing) =>
