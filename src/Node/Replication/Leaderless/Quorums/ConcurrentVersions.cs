@@ -40,12 +40,16 @@ internal static class ConcurrentVersions
             }
         }
 
-        // "remaining" may have versions that have expired by this node's clock, but not certainly. If the row exceeds a
-        // limit, drop those too, rather than reject the write because of versions that reads here don't show.
         var stamped = Encode(row, remaining, replaced, version, now);
-        return stamped.Rejection is null
-            ? stamped
-            : Encode(row, remaining.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
+        if (stamped.Rejection is null)
+        {
+            return stamped;
+        }
+
+        // The row exceeds a limit. Try again without the versions that have expired by this node's clock, although not
+        // certainly. A write should not be rejected because of versions that reads here don't show.
+        var live = remaining.FindAll(other => Tombstones.IsLive(other, now));
+        return Encode(row, live, replaced, version, now);
     }
 
     /// <summary>When a version expires, in microseconds since 1970; the maximum for never.</summary>
@@ -71,16 +75,17 @@ internal static class ConcurrentVersions
     private static bool IsCertainlyExpired(in VersionedWrite write, RowVersion version, ulong localOrigin)
     {
         // If this node wrote the version, the same clock has set its expiry, so it does not matter whether it is fast.
-        // Any other version must have expired by more than the allowed clock skew: with a skew of 1 s, one that expires
-        // at 12:00:00 is dropped from 12:00:01 on. Clocks are only known to be that close on a node that reaches a
-        // majority, so any other node keeps it even then.
+        // For another node's version, ReplicaClock allows for the skew of clocks. That is known to be small only on a
+        // node that reaches a majority.
         var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
         return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
     }
 
     /// <summary>
-    /// Encodes the row with the new version and the remaining ones. Too many versions, origins or bytes reject it.
+    /// Encodes the row with the new version and the remaining ones. Too many versions, writers or bytes reject it.
     /// </summary>
+    /// <param name="remaining">The old versions that stay next to the new one.</param>
+    /// <param name="replaced">The version vector of the writes that the new version replaces.</param>
     private static StampedWrite Encode(
         RowVersions row,
         List<RowVersion> remaining,

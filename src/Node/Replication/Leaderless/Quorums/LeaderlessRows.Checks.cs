@@ -44,7 +44,8 @@ internal sealed partial class LeaderlessRows
         ?? RejectSuperseded(records, options)
         ?? RejectIfReadQuorumIsMissing(write, records, options)
         ?? RejectIfDiskLow(write.Request)
-        ?? RejectUnsafeAttempt(write, row, records)
+        ?? RejectIfAbandoned(write.Request)
+        ?? RejectUnsafeRetry(write, row, records)
         ?? CheckContext(write, row, liveVersions);
 
     /// <summary>
@@ -78,23 +79,19 @@ internal sealed partial class LeaderlessRows
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
         !requested.IsDelete && services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null;
 
-    /// <summary>Rejects an attempt whose client has given up, and a retry that could undo a later write.</summary>
-    private RowOutcome.RetryRejected? RejectUnsafeAttempt(
+    /// <summary>Rejects an attempt whose client has stopped waiting, and may have retried on another node.</summary>
+    private static RowOutcome.RetryRejected? RejectIfAbandoned(RequestedWrite requested) =>
+        requested.Abandoned.IsCancellationRequested ? new RowOutcome.RetryRejected() : null;
+
+    /// <summary>Rejects a retry that could undo a later write.</summary>
+    private RowOutcome.RetryRejected? RejectUnsafeRetry(
         in VersionedWrite write,
         RowVersions row,
         QuorumRecords records
-    )
-    {
-        // The client has stopped waiting, and may have retried on another node.
-        if (write.Request.Abandoned.IsCancellationRequested)
-        {
-            return new RowOutcome.RetryRejected();
-        }
-
-        return MayUndoLaterWrite(write.Request, row, records.MergedRecord.Span)
+    ) =>
+        MayUndoLaterWrite(write.Request, row, records.MergedRecord.Span)
             ? RejectRetry(write.Table, write.Request.Retry!, row)
             : null;
-    }
 
     /// <summary>Rejects a write whose context (the versions that its client has read) is missing or unusable.</summary>
     private RowOutcome? CheckContext(in VersionedWrite write, RowVersions row, int liveVersions)
@@ -128,12 +125,14 @@ internal sealed partial class LeaderlessRows
             return null;
         }
 
-        // ConflictOpen tells the client that nothing was done. But a browser may have sent this put twice, and the
-        // first may have made one of these versions. Such a put passes here, so that VersionedWrite rejects it later
-        // with an unknown outcome. hasChanged is false because there is no context to compare the row with.
-        var mayBeOwnVersion = write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
-        return mayBeOwnVersion ? null : new RowOutcome.ConflictOpen(liveVersions);
+        // ConflictOpen promises that nothing was done. That would be wrong for a put that a browser has resent, if its
+        // first attempt made one of these versions. So VersionedWrite rejects that one later, with an unknown outcome.
+        return MayBeResentPut(write) ? null : new RowOutcome.ConflictOpen(liveVersions);
     }
+
+    /// <summary>For a write without a context to an existing row: whether it is a put that may be resent.</summary>
+    private static bool MayBeResentPut(in VersionedWrite write) =>
+        write.MayRepeatEarlierAttempt(exists: true, hasChanged: false);
 
     /// <summary>
     /// Whether the replicas that responded lag behind the client: its <paramref name="context"/> names writes
@@ -141,8 +140,8 @@ internal sealed partial class LeaderlessRows
     /// others it is null.
     /// </summary>
     /// <remarks>
-    /// The timestamp floor is the latest time of a tombstone that was removed. A context that is no later than that may
-    /// be of a row which was deleted and forgotten since, so its writes are rightly missing.
+    /// The writes are rightly missing if the row was deleted since, and its tombstone removed. That is possible if none
+    /// of them is later than <c>TimestampFloor</c>, the time of the latest tombstone that was removed.
     /// </remarks>
     private bool IsBehindContext(RowVersions row, ReadContext? context) =>
         context is not null
@@ -155,11 +154,14 @@ internal sealed partial class LeaderlessRows
     /// </summary>
     private bool MayUndoLaterWrite(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
-        // A first attempt is safe, and so is a retry if no other write can have changed the row since that attempt.
-        // Retry is null if the client reports nothing about earlier attempts.
-        var mayBeOvertaken =
-            requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) == true;
-        return mayBeOvertaken && !HasRequestedState(row, requested);
+        if (requested.Retry is not { } retry)
+        {
+            // The client reports nothing about earlier attempts.
+            return false;
+        }
+
+        var mayBeWrittenSince = retry.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor);
+        return mayBeWrittenSince && !HasRequestedState(row, requested);
     }
 
     /// <summary>Whether the row already is what a put or a delete would make it. False for other writes.</summary>

@@ -18,10 +18,11 @@ internal sealed partial class LeaderlessRows
     /// then sends it to the others.
     /// </summary>
     /// <remarks>
-    /// The local replica comes first, even on a learner. Each version carries the id of its writer (its origin), and
-    /// replaces all earlier versions of that origin which its record does not keep. So this node must always find its
-    /// own earlier writes. Suppose that it wrote v1 only to other replicas, and then built v2 without finding v1. Then
-    /// v2 would replace v1, although no client has read it.
+    /// The local replica comes first, even on a learner, because this node must always find its own earlier writes. A
+    /// record's version vector has the latest write of each writer id (origin), which covers all its earlier ones. A
+    /// merge drops the versions that a record covers but lacks. Example: this node A wrote a version at time 5 only to
+    /// other replicas, and does not find it at time 9. Its new record has the vector {A: 9} and lacks that version, so
+    /// the others would drop it, although no client has read it.
     /// </remarks>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="records">What the read phase's quorum returned.</param>
@@ -37,20 +38,21 @@ internal sealed partial class LeaderlessRows
         RowOptions options
     )
     {
-        // StampAndStore sets the result. Where it doesn't, nothing was written, and the client gets this error.
+        // The callback StampAndStore, below, builds the version and assigns "stamped". If it gives up without doing
+        // so, the client gets this error, which says that no replica was written.
         var nothingWritten = TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
         var stamped = new StampedWrite(nothingWritten);
 
-        // StampAndStore needs readRow in encoded form, to merge it with the local record. Usually the quorum's record
-        // is that form. But if the client had seen writes that the quorum lacked, WriteAsync has added those from other
-        // replicas to readRow, which must then be encoded again.
+        // The callback needs readRow in encoded form, which is usually the quorum's record. But a write with a context
+        // for merged columns may have read further replicas, so its readRow is encoded again.
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]);
         return stamped;
 
-        // Runs on the replica's writer thread, maybe much later. Returns the record to store; returning the stored one
-        // writes nothing.
+        // Runs on the replica's only writer thread, so no other write of the row comes between reading "stored" and
+        // storing the result. Returning "stored" writes nothing. It may have queued for long, so it first checks again
+        // that the write is still valid.
         ReadOnlyMemory<byte> StampAndStore(ReadOnlyMemory<byte> stored)
         {
             // The client has retried this write meanwhile, so this attempt must not take effect.
@@ -60,8 +62,7 @@ internal sealed partial class LeaderlessRows
                 return stored;
             }
 
-            // Tombstones were removed since the read phase, so what it found could bring a deleted row back. The result
-            // stays nothingWritten.
+            // Tombstones were removed since the read phase, so what it found could bring a deleted row back.
             if (services.Gossip.IsOutdated(records.Generation))
             {
                 return stored;
@@ -82,14 +83,14 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Returns the origin for a new stamp: normally the replica's, but a temporary one while its folder may have been
-    /// rolled back unnoticed. That lasts from the node's start until the members that remember how far it had written
-    /// (<see cref="Witnesses"/>) have all responded.
+    /// Returns the writer id (origin) for a new version. It is normally the replica's. But a node that has just started
+    /// can't know whether its folder was replaced by an older copy, until the members that remember how far it had
+    /// written (<see cref="Witnesses"/>) have responded. Meanwhile it uses a temporary origin.
     /// </summary>
     /// <remarks>
-    /// After a rollback, a version with the usual origin would replace that origin's lost writes unread. Even a
-    /// majority read can miss those: a write that was on A and B is missed by a read of C and the rolled-back A.
-    /// Temporary origins are not used all the time, because each one stays in the row's version vector.
+    /// An older copy lacks some of the node's own writes, which a version with the usual origin would replace unread,
+    /// as described above. Even a majority read can miss them: a write that was on A and B is missed by a read of C and
+    /// the rolled-back A. Temporary origins are not used always, because each one stays in the row's version vector.
     /// </remarks>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {

@@ -97,8 +97,8 @@ internal sealed partial class LeaderlessRows
     {
         var replica = services.Local.Open();
 
-        // The generation counts the sweeps that remove tombstones. The write names that of its read phase, so that
-        // replicas reject it if it is delayed past a sweep, and could bring a deleted row back.
+        // A sweep removes old tombstones, and the generation counts the sweeps. Replicas reject a write whose read
+        // phase is from too old a generation, because what it read may have been deleted, and the tombstone removed.
         var request = ReplicaRequest.Write(storageKey, record, readPhase.Generation);
         var result = await WriteNewRecordAsync(replica, request, options, cancellation);
         var quorum = result.Quorum;
@@ -108,17 +108,23 @@ internal sealed partial class LeaderlessRows
             result = new QuorumWriteResult(quorum, acknowledged, IsReached: acknowledged >= quorum.Needed);
         }
 
-        if (result.Acknowledged < quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created))
+        if (MayHaveFollowedDrop(table, result))
         {
-            // The table is dropped, and no majority has the write. The drop may have come first, and the replicas that
-            // accepted the write may not have known of it yet. So report the write as unconfirmed.
+            // Count no replica, so that the client is told that the outcome is unknown.
             result = new QuorumWriteResult(quorum, Acknowledged: 0, IsReached: false);
         }
 
         return Summarize(readPhase, result);
     }
 
-    /// <summary>Sends a record to all replicas. It repairs no read, so no replica is known to have it.</summary>
+    /// <summary>
+    /// Whether the table is dropped, and may have been so before the write. Without a majority, all replicas that have
+    /// accepted the write may just not have known of the drop yet.
+    /// </summary>
+    private bool MayHaveFollowedDrop(Table table, in QuorumWriteResult result) =>
+        result.Acknowledged < result.Quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created);
+
+    /// <summary>Sends a client's write to all replicas. Unlike a repair, it skips none as up to date.</summary>
     private ValueTask<QuorumWriteResult> WriteNewRecordAsync(
         LocalReplica replica,
         ReplicaRequest request,
@@ -130,9 +136,9 @@ internal sealed partial class LeaderlessRows
     /// Whether only one disk has a write, and that may be this node's, which is about to stop being a replica.
     /// </summary>
     /// <remarks>
-    /// A table that is not placed is stored by the voters, so a node that loses its vote is no longer read. The leader
-    /// first has that node copy its rows to the others (<see cref="VoteTransition"/>). If that copy has already passed
-    /// this row, the write would be lost.
+    /// A table that is not placed is stored by the voters. Before the leader removes a voter, that node copies its rows
+    /// to the others (<see cref="VoteTransition"/>). Example: the copy has reached the key m, and a write with w=1
+    /// stores the key c only here. The copy would miss that row, and nobody reads this node afterwards.
     /// </remarks>
     private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result)
     {
@@ -207,9 +213,7 @@ internal sealed partial class LeaderlessRows
         }
 
 #endif
-        // A read of less than a majority does not wait: it never promised that later reads are as new. Nor does one
-        // with a record from a stand-in, because stand-ins are read only when too few owners respond.
-        var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
+        var mustWait = MustAwaitRepair(records);
         var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.Generation);
 
         // These options have no w, so the repair needs a majority. The replicas that have returned the merged record
@@ -226,12 +230,20 @@ internal sealed partial class LeaderlessRows
         var result = await quorums.WriteAsync(replica, write, options, read: records, cancellation);
         if (!result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
-            // Replicas with a low disk may have rejected it. They accept a repair that is flagged as awaited by a read.
+            // Replicas that are short of disk space may have rejected it. Try once more, with a flag that makes them
+            // accept it because a read is waiting.
             result = await quorums.WriteAsync(replica, write.AwaitedByRead(), options, read: records, cancellation);
         }
 
         return result.MayAcknowledge ? null : TooFew(result.Acknowledged, result.Quorum);
     }
+
+    /// <summary>
+    /// Only a majority read waits for its repair, because only it promises that later reads are as new. A read that
+    /// used a stand-in's record promises nothing, because stand-ins are read only when too few replicas respond.
+    /// </summary>
+    private static bool MustAwaitRepair(QuorumRecords records) =>
+        records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
 
     /// <summary>The result of the write phase.</summary>
     /// <param name="Unconfirmed">The error if too few replicas have stored the record; otherwise null.</param>

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a quorum, builds a version that is later than all that it found, and writes that to a quorum. For example, with the
 /// replicas A, B and C, it finds the times 5 on A and 7 on B. It stamps its version later than 7, sends it to all
 /// three, and responds once two have stored it.
+/// <para>
+/// A record is the encoded form of a row. A context is a token from the client's last read, which names the versions
+/// that its write replaces. A sloppy request makes do with fewer replicas than its quorum if the others are down. The
+/// checks are in <c>LeaderlessRows.Checks.cs</c>, and the calls to the replicas in <c>LeaderlessRows.Phases.cs</c>.
+/// </para>
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -67,14 +72,12 @@ internal sealed partial class LeaderlessRows
         var row = decoded ?? RowVersions.None;
         if (IsBehindContext(row, write.MergedRowContext) && records.HasQuorumOrSloppyResponse)
         {
-            // The client's context (the token from its last read) names writes that this quorum lacks. Another replica
-            // may have them.
+            // The client has read writes that this quorum lacks. Another replica may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation);
             row = fromAll ?? row;
         }
 
-        // 3. Decide from what was read whether the write is rejected, or has nothing to store. CheckAfterRead also
-        // rejects an attempt that its client has retried meanwhile.
+        // 3. Check the write against what was read. This also rejects an attempt that its client has since retried.
         var liveVersions = RowView.Live(row, services.Clock.Now).Count;
         if (CheckAfterRead(table, write, records, options, row, liveVersions) is { } rejection)
         {
@@ -82,6 +85,8 @@ internal sealed partial class LeaderlessRows
         }
 
         write = WithQuorumOfRead(write, records);
+
+        // 4. End early for a delete of a row that is known to be absent, and for steps on a damaged row.
         var deletesAbsentRow =
             requested.IsDelete && liveVersions == 0 && !isDamaged && records.HasQuorumOrSloppyResponse;
         if (OutcomeIfNothingToStore(write, row, options, isDamaged, deletesAbsentRow) is { } outcome)
@@ -91,19 +96,25 @@ internal sealed partial class LeaderlessRows
             return CountInMetrics(repairError ?? outcome);
         }
 
-        // 4. Build the new record. Where the newest version wins, the new one replaces the row. Under the other rules
-        // it is added next to the concurrent versions. TimestampFloor is the time of the latest tombstone that was
-        // removed, and the new version must be later than that too.
-        var stamped =
-            table.Definition.Conflicts == ConflictRule.Newest
-                ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
-                : await AddVersionAsync(replica, storageKey, records, row, write, options);
+        // 5. Build the new record.
+        StampedWrite stamped;
+        if (table.Definition.Conflicts == ConflictRule.Newest)
+        {
+            // The new version replaces the row. It must also be later than every tombstone that was cleaned up.
+            stamped = write.Replace(row, replica.Origin, floor: services.Gossip.State.TimestampFloor);
+        }
+        else
+        {
+            // It is added next to the concurrent versions, or merged into the columns.
+            stamped = await AddVersionAsync(replica, storageKey, records, row, write, options);
+        }
+
         if (stamped.Rejection is not null)
         {
             return CountInMetrics(stamped.Rejection);
         }
 
-        // 5. Write it to a quorum. If the client has retried since step 3, it is too late for more than a warning.
+        // 6. Write it to a quorum. If the client has retried since step 3, it is too late for more than a warning.
         var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation);
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
         return CountInMetrics(OutcomeOfWrite(requested, storageKey, stamped, written, deletesAbsentRow));
@@ -152,8 +163,8 @@ internal sealed partial class LeaderlessRows
     /// </summary>
     private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
     {
-        // With a majority, the read phase has found every write that a majority stored. The request must also have
-        // required that majority (Needed). One with w=1 counts the local replica even if that has lost writes.
+        // With a majority, the read phase has found every write that a majority stored. It is not enough that so many
+        // happened to respond: a request that needs fewer also counts a local replica that has lost writes.
         var replicaSet = records.Quorum.ReplicaSet;
         return write with
         {
@@ -202,8 +213,8 @@ internal sealed partial class LeaderlessRows
             return true;
         }
 
-        // After a recovery or --accept-loss, a missing disk may return with a version that no replica knows. Where the
-        // newest version wins, a new tombstone defeats it. Under other rules it would be concurrent, and survive.
+        // An operator has let the cluster continue without some disk, which may return with a version that no replica
+        // knows. Where the newest version wins, a tombstone defeats that. Under other rules it would survive anyway.
         return delete.Table.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn;
     }
 

@@ -47,9 +47,14 @@ internal sealed partial class Quorums
             }
         }
 
-        while (true)
+        // Responses count only for the owners under which they were requested. If those have changed, repeat the write,
+        // which is safe because merging is idempotent.
+        Quorum quorum;
+        ulong succeeded;
+        int unreachableOwners;
+        do
         {
-            var quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
+            quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
             var round = StartWriteRound(replica, write, quorum, read);
             using (round.CompleteOnCancellation(cancellation))
             {
@@ -57,57 +62,50 @@ internal sealed partial class Quorums
             }
 
             // Current is the mask of the present owners, without the new ones of a pending move.
-            var succeeded = round.Succeeded;
-            var unreachableOwners = BitOperations.PopCount(round.Unreachable & quorum.ReplicaSet.Current);
+            succeeded = round.Succeeded;
+            unreachableOwners = BitOperations.PopCount(round.Unreachable & quorum.ReplicaSet.Current);
+        } while (HaveOwnersChanged(partition, quorum.ReplicaSet));
 
-            // Responses count only for the owners under which they were requested. If those have changed, repeat the
-            // write, which is safe because merging is idempotent.
-            if (HaveOwnersChanged(partition, quorum.ReplicaSet))
-            {
-                continue;
-            }
-
-            var result = ResultOf(quorum, succeeded);
-            var acknowledged = result.Acknowledged;
+        var result = ResultOf(quorum, succeeded);
+        var acknowledged = result.Acknowledged;
 #if CHAOS
-            // A deliberate bug, which the chaos tests must detect: stand-ins count for a write that is not sloppy.
-            if (
-                quorum.ReplicaSet.IsPlaced
-                && !result.IsReached
-                && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StandInCountsStrictly)
-            )
-            {
-                acknowledged += await _standIns.WriteAsync(
-                    write,
-                    quorum.ReplicaSet,
-                    0,
-                    quorum.Needed - acknowledged,
-                    cancellation
-                );
-                return new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
-            }
-#endif
-
-            var isReadRepair = read is not null;
-            var areOwnersEnough = result.IsReached && unreachableOwners == 0;
-            if (areOwnersEnough || isReadRepair || !quorum.AllowsStandIns)
-            {
-                return result;
-            }
-
-            // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks. With
-            // w=2 and two of three owners down, two stand-ins get the record, and the request waits for one.
-            var missing = quorum.Needed - acknowledged;
-            var standIns = await _standIns.WriteAsync(
+        // A deliberate bug, which the chaos tests must detect: stand-ins count for a write that is not sloppy.
+        if (
+            quorum.ReplicaSet.IsPlaced
+            && !result.IsReached
+            && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StandInCountsStrictly)
+        )
+        {
+            acknowledged += await _standIns.WriteAsync(
                 write,
                 quorum.ReplicaSet,
-                unreachableOwners,
-                requiredCount: missing,
+                0,
+                quorum.Needed - acknowledged,
                 cancellation
             );
-            services.Metrics.StandInWrites.Add(standIns);
-            return result with { StandIns = standIns };
+            return new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
         }
+#endif
+
+        var isReadRepair = read is not null;
+        var areOwnersEnough = result.IsReached && unreachableOwners == 0;
+        if (areOwnersEnough || isReadRepair || !quorum.AllowsStandIns)
+        {
+            return result;
+        }
+
+        // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks. With
+        // w=2 and two of three owners down, two stand-ins get the record, and the request waits for one.
+        var missing = quorum.Needed - acknowledged;
+        var standIns = await _standIns.WriteAsync(
+            write,
+            quorum.ReplicaSet,
+            unreachableOwners,
+            requiredCount: missing,
+            cancellation
+        );
+        services.Metrics.StandInWrites.Add(standIns);
+        return result with { StandIns = standIns };
     }
 
     /// <summary>
@@ -180,8 +178,8 @@ internal sealed partial class Quorums
     private void SendToOthers(WriteRound round, Quorum quorum, ReplicaRequest write, QuorumRecords? read)
     {
         // Every replica gets the write, but only an urgent one is sent at once. The others may wait briefly, to share a
-        // frame. With w=2 on one of three owners, one is urgent: the first in the order, which has healthy nodes first.
-        // During a move all are urgent, because there are two quorums to reach.
+        // message. Urgent are as many as the quorum needs, healthy nodes first: with w=2 and a local replica, that is
+        // one. During a move all are urgent, because both the present and the next owners must reach a quorum.
         var replicaSet = quorum.ReplicaSet;
         var neededFromOthers = quorum.Needed - (replicaSet.IncludesThisNode ? 1 : 0);
         var urgentLeft = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
@@ -197,10 +195,12 @@ internal sealed partial class Quorums
             var queue = services.Peers.QueueTo(node, PeerChannel.CopyWrites);
             queue.Submit(write, round, replicaIndex, isUrgent: urgentLeft-- > 0);
 
-            // A sloppy write stops waiting for a node that reads have found to be down, because its read phase may
-            // already have waited for that node once. OnDelay tells the round so, and does nothing for false.
-            var isDown = quorum.IsSloppy && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
-            round.OnDelay(replicaIndex, isDown);
+            // A sloppy write does not wait for a node that reads have found to be down. Its read phase may already have
+            // waited for that node once.
+            if (quorum.IsSloppy && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown)
+            {
+                round.OnDelay(replicaIndex, isDown: true);
+            }
         }
     }
 }

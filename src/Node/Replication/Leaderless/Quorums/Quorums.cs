@@ -43,8 +43,8 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             var countsLocalReplica = CountsLocalReplica(replica, partition, quorum, isWrite);
             var localRecord = replica.Find(storageKey);
 
-            // Each replica logs the write attempts that read from it, so that a retry can learn whether an earlier
-            // attempt may have written. If the retry came first, this attempt is superseded, and the caller rejects it.
+            // A client may send a write several times. Each replica logs the attempts that read from it. TryRecordRead
+            // fails if a later attempt is known already: this one is then superseded, and the caller rejects it.
             var isSuperseded =
                 options.Attempt is { } attempt && !services.Local.Attempts.TryRecordRead(attempt, localRecord.Span);
 
@@ -53,7 +53,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             var isLocalReplicaEnough = countsLocalReplica && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex);
             if (isLocalReplicaEnough)
             {
-                // As with r=1: no request is sent.
+                // The quorum is a single replica, as with r=1, so no request is sent.
                 records = new ReadOnlyMemory<byte>?[replicaSet.Nodes.Length];
                 records[replicaSet.LocalIndex] = localRecord;
             }
@@ -136,9 +136,13 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     }
 
     /// <summary>
-    /// Also reads from stand-ins, because a sloppy request has missed its quorum. It can then settle for a sloppy
-    /// response: that of one owner, or one stand-in's record.
+    /// Also reads from stand-ins, because a sloppy request has missed its quorum. A stand-in keeps the writes for an
+    /// owner that is down, so it may have a newer record than the owners that have responded.
     /// </summary>
+    /// <remarks>
+    /// A sloppy read can make do with one owner's response, or one stand-in's record. It can't make do with stand-ins
+    /// that lack the row, because they would lack it even if it existed.
+    /// </remarks>
     private async ValueTask<QuorumRecords> AddStandInRecordsAsync(
         LocalReplica replica,
         byte[] storageKey,
@@ -148,7 +152,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         CancellationToken cancellation
     )
     {
-        // The stand-ins are always read, but slow ones are waited for only by a read that has no response yet.
+        // FindAsync waits for slow stand-ins only if the request can't do without them.
         var canDoWithoutStandIns = isWrite || collected.HasQuorumOrSloppyResponse;
         var found = await _standIns.FindAsync(
             storageKey,
@@ -158,13 +162,14 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         );
         found.ForEach(collected.AddStandInRecord);
 
-        // The stand-ins' records now count as responses too.
+        // HasQuorumOrSloppyResponse has become true if any stand-in had a record.
         if (canDoWithoutStandIns || collected.HasQuorumOrSloppyResponse)
         {
             return collected;
         }
 
-        // Only a read gets here. No stand-in has the row, and the owners may only have seemed down, so wait for one.
+        // This is a read that has nothing yet. It gave up on the owners because they seemed down, but one may be back.
+        // So read again with r=1, which is not sloppy, and therefore waits for them.
         var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation);
         return fromOwner.HasQuorumOrSloppyResponse ? fromOwner : collected;
     }

@@ -22,7 +22,7 @@ internal sealed partial class ReplicaQueue
     private const int LongTimeoutSeconds = 2;
     private const int BytesPerMiB = 1 << 20;
 
-    /// <summary>Comparisons get more time, because their responses may be long, and no client waits for them.</summary>
+    /// <summary>Background comparisons of replicas get more time, because their responses may be long.</summary>
     private const int ComparisonTimeoutFactor = 3;
 
     /// <summary>Starts sending a frame in the background, and those that may follow it; none for null.</summary>
@@ -100,6 +100,14 @@ internal sealed partial class ReplicaQueue
     }
 
     /// <summary>Sends a frame once, and returns the responses; null if that fails.</summary>
+    /// <remarks>
+    /// Besides the batch, a frame carries two things, whose responses are checked before any waiter is notified:
+    /// <list type="bullet">
+    /// <item>A prefix, in which the nodes tell each other how far each has written. By it, <c>FolderGuard</c> detects
+    /// that this node's data was replaced by an older copy.</item>
+    /// <item>Layout requests, which ask whether the partitions of a table have moved to other members.</item>
+    /// </list>
+    /// </remarks>
     private async ValueTask<ReplicaResponse[]?> TrySendAsync(List<Pending> batch, int timeoutSeconds)
     {
         ReplicaResponse[]? responses = null;
@@ -108,11 +116,8 @@ internal sealed partial class ReplicaQueue
             // Without a link to the node, as for one that is no longer a member, the attempt fails at once.
             if (_nodes.LinkTo(_node) is { } link)
             {
-                // For each placed table, the frame also asks whether the owners of its partitions have changed.
                 var requests = batch.ConvertAll(static pending => pending.Request);
                 _layouts.AddLayoutRequests(requests);
-
-                // Frames in both directions start with a prefix: the gossip state, and how far each folder has written.
                 var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
                 var timeout = TimeoutOf(timeoutSeconds, frame.Length);
                 (var prefix, responses) = await link.CallReplicaAsync(
@@ -123,12 +128,12 @@ internal sealed partial class ReplicaQueue
                     CancellationToken.None
                 );
 
-                // Before any response is used, FolderGuard checks by the prefix that this node's folder was not rolled
-                // back. It throws InvalidDataException if the two replicas are from different sides of a recovery.
+                // ReceiveAsync throws InvalidDataException if only one of the two nodes is from after a recovery of the
+                // cluster. RememberMark notes how far the other node has written.
                 var sender = await _guard.ReceiveAsync(prefix);
                 _guard.RememberMark(sender);
 
-                // Learn of newer owners from the responses to the layout requests, which follow those of the batch.
+                // The responses to the layout requests follow those of the batch.
                 _layouts.ReceiveLayouts(requests, responses, first: batch.Count);
             }
         }
@@ -154,6 +159,7 @@ internal sealed partial class ReplicaQueue
             var wasInFlight = _inFlight.Remove(batch);
             Invariant.Holds(wasInFlight, "a frame to a replica ends once");
             _bytesInFlight -= batch.Sum(static pending => (long)pending.Request.Length);
+            // The node stops being late when its last frame in flight ends.
             _isLate &= _inFlight.Count > 0;
             if (responses is null)
             {

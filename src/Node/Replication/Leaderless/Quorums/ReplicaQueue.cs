@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// several overlap. This file has the queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the
 /// frames, and notices when the other node is late or down.
 /// </summary>
+/// <remarks>
+/// A request goes through three stages. It waits, so that others can join it: for <c>_linger</c>, or for
+/// <c>_backoff</c> if the node is down. An urgent request to a node that is up ends that wait for all. Then it is due,
+/// and waits only for the frames before it. Then it is in flight, until its waiter gets the response.
+/// </remarks>
 internal sealed partial class ReplicaQueue
 {
     private const int MaxFrameBytes = 4 << 20;
@@ -46,7 +51,8 @@ internal sealed partial class ReplicaQueue
 
     private readonly IReplicaNodes _nodes;
 
-    // For each frame, these check the replica's folder, learn of dropped tables, and learn of moved partitions.
+    // Each response also brings news for these three: whether this node's data was rolled back, which tables are
+    // dropped, and which members store each partition.
     private readonly FolderGuard _guard;
     private readonly TableRouter _tables;
     private readonly LayoutCache _layouts;
@@ -205,25 +211,45 @@ internal sealed partial class ReplicaQueue
             return null;
         }
 
-        // A delay of zero means now. Null means waiting for a frame in flight, whose end calls this method again.
-        // Requests that are not due wait for others to join them.
-        var delay = _isDue ? DelayBehindFrames() : (IsDown ? _backoff : _linger);
-        if (delay is { Ticks: > 0 } time && !_isSendTimerSet)
+        if (!_isDue)
         {
-            // Timers count whole milliseconds.
-            _isSendTimerSet = true;
-            _sendTimer.Change(
-                TimeSpan.FromMilliseconds(Math.Ceiling(time.TotalMilliseconds)),
-                Timeout.InfiniteTimeSpan
-            );
+            SetSendTimer(IsDown ? _backoff : _linger);
+            return null;
+        }
+
+        if (DelayBehindFrames() is not { } delay)
+        {
+            // The end of a frame in flight calls this method again.
+            return null;
         }
 
         if (delay != TimeSpan.Zero)
         {
+            SetSendTimer(delay);
             return null;
         }
 
-        // Later frames must not postpone the timer, or a steady stream of them would never be late.
+        return StartFrame();
+    }
+
+    /// <summary>Has <see cref="OnSendTimer"/> run after a delay, unless it is to run already.</summary>
+    private void SetSendTimer(TimeSpan delay)
+    {
+        if (delay > TimeSpan.Zero && !_isSendTimerSet)
+        {
+            // Timers count whole milliseconds.
+            _isSendTimerSet = true;
+            _sendTimer.Change(
+                TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)),
+                Timeout.InfiniteTimeSpan
+            );
+        }
+    }
+
+    /// <summary>Moves the next frame's requests from the queue to those in flight. Called under the lock.</summary>
+    private List<Pending> StartFrame()
+    {
+        // Only the first frame in flight starts the timer. If each restarted it, a steady stream would never be late.
         if (_inFlight.Count == 0)
         {
             _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);

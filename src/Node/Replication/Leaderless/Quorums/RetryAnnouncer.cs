@@ -104,11 +104,12 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
+        // The announcement is sent for two purposes, and a replica may get it twice, which is harmless. First, every
+        // replica is to reject the earlier attempts. Nothing waits for that.
         NotifyAllInBackground(table, quorum, request);
 
-        // The broadcast above waits for no response. To collect a quorum of responses, send the announcement again,
-        // which is harmless. ReadRound does that for any request, and returns the responses as "records". The local
-        // response always counts, because it comes from the AttemptLog and not from rows that may be lost.
+        // Second, a quorum is to tell what they know of those attempts. ReadRound collects the responses, which it
+        // calls records. The local one always counts: it comes from the AttemptLog, not from rows that may be lost.
         var localResponse = services.Local.Attempts.Announce(payload);
         var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);
@@ -119,8 +120,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
         var responses = round.TakeRecords();
 
-        // The responses prove something only if the replicas can recognize the earlier attempts by their idempotency
-        // key, and if they overlap the quorum of each. That takes a majority, of a replica set that has not changed.
+        // The responses are conclusive only if:
+        // - the earlier attempts had the same idempotency key, by which the replicas recognize them;
+        // - they come from a majority, which overlaps the majority that each earlier attempt has read;
+        // - the set of replicas has not changed meanwhile.
         var hasMajority = quorum.RequiresMajority && quorum.IsReachedBy(MaskOfResponded(responses));
         var isConclusive =
             retry.HasSameKey && hasMajority && services.ReplicasOf(partition).Version == replicaSet.Version;
@@ -219,6 +222,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
     /// <summary>
     /// Whether only the age that the client reported keeps this retry from undoing a later write.
+    /// <paramref name="announced"/> is the retry with what the replicas have added to it.
     /// </summary>
     /// <remarks>
     /// That is worth a warning, because the age leaves out the retry's time in transit, which has no bound. For
@@ -227,8 +231,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </remarks>
     private static bool DependsOnAge(RetryInfo announced)
     {
-        // The retry now counts as a first attempt, because no replica remembers an earlier one. But replicas remember
-        // only recent attempts, and have judged by the age that the first one was recent enough.
+        // ConcludeFrom has turned the retry into a first attempt, because no replica remembers an earlier one. But a
+        // replica's memory reaches back only so far, and only the age says that the first attempt falls within it.
         if (announced.Kind == RetryKind.First)
         {
             return true;
@@ -248,25 +252,27 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     }
 
     /// <summary>
-    /// Adds what a majority of the replicas knows of earlier attempts. Each response is <c>trace:u8, state:i64</c>,
-    /// from <see cref="AttemptLog.Announce"/>. The trace is <c>Read</c> if an earlier attempt has read the row at that
-    /// replica, <c>None</c> if none has, and <c>Unknown</c> if the replica may have forgotten it. With <c>Read</c>, the
-    /// state is a number that identifies the row as it was then.
+    /// Adds what a majority of the replicas knows of earlier attempts. Each response, from
+    /// <see cref="AttemptLog.Announce"/>, is <c>trace:u8, state:i64</c>.
     /// </summary>
     private static RetryInfo ConcludeFrom(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
     {
-        if (responses.TrueForAll(response => response.Span[0] == (byte)AttemptTrace.None))
+        if (responses.TrueForAll(response => TraceOf(response) == AttemptTrace.None))
         {
             // No earlier attempt has finished its read phase, and none can any more. So none writes anything.
             return new RetryInfo(RetryKind.First);
         }
 
-        long[] states =
-        [
-            .. responses
-                .Where(response => response.Span[0] == (byte)AttemptTrace.Read)
-                .Select(response => BitConverter.ToInt64(response.Span[1..])),
-        ];
+        long[] states = [.. responses.Where(response => TraceOf(response) == AttemptTrace.Read).Select(StateOf)];
         return retry with { StatesBefore = states, AreStatesFromMajority = states.Length == responses.Count };
     }
+
+    /// <summary>
+    /// <c>Read</c> if an earlier attempt has read the row at that replica, <c>None</c> if none has, and <c>Unknown</c>
+    /// if the replica may have forgotten it.
+    /// </summary>
+    private static AttemptTrace TraceOf(ReadOnlyMemory<byte> response) => (AttemptTrace)response.Span[0];
+
+    /// <summary>For the trace <c>Read</c>: a number that identifies the row as that attempt found it.</summary>
+    private static long StateOf(ReadOnlyMemory<byte> response) => BitConverter.ToInt64(response.Span[1..]);
 }

@@ -94,10 +94,14 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// The write in question can also be the first attempt itself.
     /// </summary>
     /// <remarks>
-    /// The hard case is a row with neither a value nor a tombstone. For example, the first attempt puts it at 10:00,
-    /// another client deletes it at 10:01, and a background sweep removes the tombstone. The row now looks as if it had
-    /// never existed. All that remains is <paramref name="floor"/>, which is then 10:01 or later. So such a row counts
-    /// as possibly deleted at that time.
+    /// It uses the best evidence that it has: the client's <see cref="Revision"/>, else the replicas'
+    /// <see cref="StatesBefore"/>, else the client's <see cref="AgeMs"/>. With none of them, the result is false.
+    /// <para>
+    /// The hard case is a row that has "no trace": neither a value nor a tombstone. For example, the first attempt puts
+    /// it at 10:00, another client deletes it at 10:01, and a background sweep removes the tombstone. The row now looks
+    /// as if it had never existed. All that remains is <paramref name="floor"/>, which is then 10:01 or later. So such
+    /// a row counts as possibly deleted at that time.
+    /// </para>
     /// </remarks>
     /// <param name="row">The row as it is now.</param>
     /// <param name="record">The same row, encoded.</param>
@@ -107,12 +111,10 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var now = clock.Now;
 
-        // A row has no trace if it has neither a value nor a tombstone.
+        // This is the time of the newest write or delete in the row's version vector; 0 for none.
         var lastChangedAt = Tombstones.Latest(row.Seen);
         var hasNoTrace = lastChangedAt == 0;
 
-        // There are three kinds of evidence, the best first. One: the client knows the row's revision from before its
-        // first attempt.
         if (Revision is { } revision)
         {
             // If the row that the client saw was deleted and swept, the floor has risen above that revision.
@@ -120,23 +122,22 @@ internal sealed record RetryInfo(RetryKind Kind)
             return lastChangedAt > revision || mayBeDeletedAndSwept;
         }
 
-        // Two: the replicas remember the row's state from when an earlier attempt read it.
         if (StatesBefore.Count > 0)
         {
-            var hasChanged = !StatesBefore.Contains(ReplicaRecord.StateOf(record));
-            if (hasChanged)
+            var isAsEarlierAttemptFoundIt = StatesBefore.Contains(ReplicaRecord.StateOf(record));
+            if (!isAsEarlierAttemptFoundIt)
             {
                 return true;
             }
 
-            // An equal state proves that nothing was written, unless the row had no trace then, and has none now.
             if (!hasNoTrace)
             {
                 return false;
             }
+
+            // The row had no trace then, and has none now. That proves nothing, so the age must decide.
         }
 
-        // Three: the age that the client has sent.
         return MayBeAfterFirstAttempt(changedAt: hasNoTrace ? floor : lastChangedAt, now, clock.Skew);
     }
 
@@ -145,10 +146,9 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// client can then be told that its write no longer matters, whether or not an earlier attempt was applied.
     /// </summary>
     /// <remarks>
-    /// Example: the first attempt found a row that was last written at 10:00, and now its last write is from 10:05. If
-    /// that attempt read a majority, it would have found any write that a majority had stored, so this one came later.
-    /// If it read fewer replicas, those may just have missed it. Then the write counts only if the client's age shows
-    /// that the attempt had started by 10:05.
+    /// Example: the first attempt found a row that was last written at 10:00, and now its last write is from 10:05.
+    /// That write came after the attempt's read, unless the attempt just missed it. There are two ways to rule that
+    /// out: the attempt read a majority, or the client's age shows that it had started by 10:05.
     /// </remarks>
     public bool IsCertainlyOvertaken(RowVersions row, long now)
     {

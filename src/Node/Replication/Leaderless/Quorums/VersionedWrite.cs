@@ -17,6 +17,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, a row has version 1, and two clients concurrently write 2a and 2b, each with the context of version 1.
 /// <c>Replace</c> builds records with a single version, of which replicas keep the later. <c>Add</c> builds records
 /// whose merge has both 2a and 2b, until a write with a context that covers both replaces them.
+/// <para>
+/// A context is the token by which a client names the versions that it has read. <c>row.Seen</c> is the row's version
+/// vector, and <c>Tombstones.Latest</c> the time of the newest write in it. <c>floor</c> is the time of the latest
+/// tombstone that was cleaned up, of any row. A new version must be later than that too, because some replica may still
+/// have that tombstone.
+/// </para>
 /// </remarks>
 /// <param name="Table">Its table's definition.</param>
 /// <param name="Request">The client's write.</param>
@@ -54,8 +60,8 @@ internal readonly record struct VersionedWrite(
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node writes a row that other members are assigned to store. It removes such rows once it has
-    /// delivered them, and then takes a new origin. So it can add many origins to one row.
+    /// Whether this node is none of the members that are assigned to store the row (its owners). Such a node keeps its
+    /// writes only until it has delivered them, and then takes a new origin. So it can add many origins to one row.
     /// </summary>
     public bool IsStandIn { get; init; }
 
@@ -75,10 +81,13 @@ internal readonly record struct VersionedWrite(
 
     /// <summary>
     /// Whether a put or a delete must be rejected because it may be a hidden retry. A browser can resend a request by
-    /// itself, so its client marks every attempt as <see cref="RetryKind.Maybe"/>. If the row is still as the client
-    /// has read it, the write is safe. If not, the change may be its own first attempt, and applying it again would
-    /// undo what others did since.
+    /// itself, so its client marks every attempt as <see cref="RetryKind.Maybe"/>. Such a write is safe only if the row
+    /// is still as the client has read it.
     /// </summary>
+    /// <remarks>
+    /// Example: a browser puts x=1, and the response is lost. Another client puts x=2. The browser resends its put,
+    /// which finds the row changed. Applying it would bring x=1 back.
+    /// </remarks>
     /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
@@ -101,14 +110,9 @@ internal readonly record struct VersionedWrite(
         return hasChanged || (exists && !hasContext);
     }
 
-    /// <summary>
-    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>, the time of the
-    /// latest tombstone that was removed. A replica may still have that tombstone, and an earlier write would lose to
-    /// it.
-    /// </summary>
+    /// <summary>Builds the row's only version, with a time after the row's and after the floor.</summary>
     public StampedWrite Replace(RowVersions row, ulong origin, long floor)
     {
-        // row.Seen is the row's version vector, and Latest is the time of the newest write in it.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
         var time = ChooseTimeAfter(latest);
 
@@ -129,8 +133,8 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public StampedWrite Add(RowVersions row, ulong origin, long floor)
     {
-        // A row's version vector (Seen) has an entry for each origin, up to a limit. Stand-ins may fill only half of
-        // it, so that they can't lock out the partition's owners. A delete is exempt, so a full row can be removed.
+        // A row's version vector has an entry for each origin, up to a limit. Stand-ins may fill only half of it, so
+        // that they can't lock out the row's owners. A delete is exempt, so that a full row can be removed.
         var maxOrigins = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
         if (!Request.IsDelete && HasNoSpaceFor(origin, row, maxOrigins))
         {

@@ -14,8 +14,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// later.</item>
 /// <item>With w=1 it waits for the local replica, if there is one, so that r=1 on this node finds the write. Without
 /// one, <c>LocalIndex</c> is -1, which equals <c>NoReplica</c>.</item>
-/// <item>A write that may be acknowledged without a majority is isolated. The majority may have dropped its table
-/// meanwhile, so <see cref="IsolatedWrites"/> tracks it, and saves its row to a file in that case.</item>
+/// <item>It reports isolated writes: those that may be acknowledged although they reach no majority. The majority may
+/// have dropped the table, unknown to this node. <see cref="IsolatedWrites"/> then saves their rows to a file, so that
+/// the drop does not discard writes that came after it.</item>
 /// </list>
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
@@ -35,7 +36,7 @@ internal sealed class WriteRound(
 
     // A timestamp of the monotonic clock; 0 until the first acknowledgement.
     private long _firstAcknowledgedAt;
-    private int _failed;
+    private int _failedReplicas;
 
     /// <summary>Receives a replica's response; null if none will come.</summary>
     public override void OnResponse(int replicaIndex, ReplicaResponse? response)
@@ -73,19 +74,18 @@ internal sealed class WriteRound(
         {
             Interlocked.CompareExchange(ref _firstAcknowledgedAt, services.Time.GetTimestamp(), 0);
         }
-
-        if (!isStored && isNewWrite)
+        else if (isNewWrite)
         {
             RecordFailure();
         }
 
-        // Count completes the round once the quorum is reached. It returns how many replicas have succeeded, or 0 if
-        // this one has failed. No positive number is returned twice, so each branch below runs at most once.
+        // Count completes the round once the quorum is reached. It returns 1 for the first replica that succeeds, 2 for
+        // the second, and so on, and 0 for a failure. So each branch below runs at most once.
         var succeeded = Count(replicaIndex, isStored);
         if (succeeded == Quorum.ReplicaSet.Majority)
         {
-            // A majority still has the table. So this node's earlier isolated writes came before any drop, which may
-            // then rightly discard them, and they need no longer be tracked.
+            // A majority had not dropped the table when this write started. So no earlier isolated write came after a
+            // drop, and none needs to be saved.
             services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(write.StorageKey), _startedAt);
         }
 
@@ -108,7 +108,7 @@ internal sealed class WriteRound(
         // With 5 replicas, a majority is 3, so the third failure rules it out.
         var replicaSet = Quorum.ReplicaSet;
         var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
-        if (Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
+        if (Interlocked.Increment(ref _failedReplicas) == failuresThatPreventMajority)
         {
             // The write's stamp is the latest time in its record's version vector (Seen).
             var writtenAt = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
