@@ -20,9 +20,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </param>
 /// <param name="RemoteBase">The base of its sharing at the other site.</param>
 /// <param name="SilencedBase">
-/// Normally 0. While the table's replication is on hold, this keeps the former value of <c>LocalBase</c>. That happens
-/// if the two definitions don't fit, or if the other site has stopped listing the table without showing why (it is
-/// silent). <see cref="Departures"/> later uses the value to check that the local table is still the same.
+/// Normally 0. While the table's replication is on hold (silenced), this keeps the former value of <c>LocalBase</c>.
+/// That happens if the two definitions don't fit, or if the other site has stopped listing the table without showing
+/// why. <see cref="Departures"/> later uses the value to check that the local table is still the same.
 /// </param>
 internal sealed record CopiedTable(
     string Table,
@@ -35,9 +35,11 @@ internal sealed record CopiedTable(
     /// <summary>The same entry for a table whose changes the link no longer applies.</summary>
     public CopiedTable Unfollowed() => this with { LocalBase = 0 };
 
-    /// <summary>
-    /// Like <see cref="Unfollowed"/>, but it keeps the local base origin in <c>SilencedBase</c>. One of the two fields
-    /// is always 0, so the <c>|</c> picks the other, also if the entry was silent already.
-    /// </summary>
-    public CopiedTable Silenced() => this with { LocalBase = 0, SilencedBase = LocalBase | SilencedBase };
+    /// <summary>Like <see cref="Unfollowed"/>, but it moves the local base to <c>SilencedBase</c>.</summary>
+    public CopiedTable Silenced()
+    {
+        // At least one of the two is 0. So this is LocalBase, or SilencedBase if the entry was silenced already.
+        var localBase = LocalBase | SilencedBase;
+        return this with { LocalBase = 0, SilencedBase = localBase };
+    }
 }

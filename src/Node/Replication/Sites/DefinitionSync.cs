@@ -14,9 +14,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </list>
 /// </summary>
 /// <remarks>
-/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in one table is
-/// only reported, and the link continues with the others. Its position then passes that table's changes, so it stops
-/// following the table first, and copies it again once the fault has ended.
+/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in one table, such
+/// as definitions that don't fit, must not stop the others. If the table is not followed, the fault is only reported.
+/// If it is, the link is about to skip its changes. So it first stores that it no longer follows the table, and reports
+/// the fault on its retry. Once the fault has ended, the table is copied again.
 /// </remarks>
 internal sealed class DefinitionSync(LocalSite local)
 {
@@ -55,8 +56,7 @@ internal sealed class DefinitionSync(LocalSite local)
             }
             catch (LinkException fault) when (ConcernsOneTable(fault) && copy is not null)
             {
-                // Only a copied table throws. Silenced stops following it, but keeps the local sharing's id, which
-                // Departures needs if the other site ends the fault by leaving. The retry then reports the fault.
+                // The fault is in a followed table. Silenced marks its entry as no longer followed.
                 stillCopied = stillCopied.Replace(copy, copy.Silenced());
             }
         }
@@ -111,7 +111,8 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Reconciles one table. <c>copy</c> is the record of its earlier initial copy from the site, if any.
+    /// Runs the four steps for one table. <c>copy</c> is the record of its earlier initial copy from the site, if any.
+    /// The two catch clauses return the fault of a table that is not followed, and let that of a followed one escape.
     /// </summary>
     /// <returns>The table if it can be replicated, or else why it can't start; neither if it is ignored.</returns>
     /// <exception cref="LinkException">The table is followed, and can't be replicated any longer.</exception>
@@ -127,11 +128,11 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // A sharing is one period in which a site shares the table, and has an id. A copy records two of them:
-        // copy.LocalBase at this site, and copy.RemoteBase at the other. The table is followed if both are still
-        // current. The second check needs the other site's definition.
+        // Each time a site starts to share a table, it draws an id for that sharing, its Base. The table is followed if
+        // the copy has the current ids of both sites. The other site's is known only after step 1.
         var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
 
+        // 1. Parse the definition.
         TableDefinition remote;
         try
         {
@@ -142,7 +143,7 @@ internal sealed class DefinitionSync(LocalSite local)
             return (Table: null, Problem: fault);
         }
 
-        // Sharing.Base is the id of the current sharing.
+        // 2. Ignore the table if this site does not want it.
         var wasCopiedFromRemoteSharing = copy?.RemoteBase == remote.Sharing.Base;
         if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
         {
@@ -152,8 +153,7 @@ internal sealed class DefinitionSync(LocalSite local)
         var isFollowed = wasCopiedIntoLocalSharing && wasCopiedFromRemoteSharing;
         try
         {
-            // A followed table has passed this check before its copy. "isJoining" means that the local table is newly
-            // shared, and must accept the owner of the other one.
+            // 3. Check that the two are the same table. A followed one has passed this check before its copy.
             var (whyKeptApart, isJoining) = isFollowed
                 ? default
                 : _lineages.Check(advertised, remote, localTable?.Definition, copy, site, self.Name);
@@ -162,6 +162,7 @@ internal sealed class DefinitionSync(LocalSite local)
                 return (Table: null, Problem: new LinkException(LinkReason.Definition, whyKeptApart));
             }
 
+            // 4. Create or update the local table. A newly shared one that "is joining" accepts the other's owner.
             if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
             {
                 localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
@@ -183,7 +184,7 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Records in the table's lineage that it merges with the other site's, and returns the table as it is afterwards.
+    /// Adds the other site's sharing to the local table's lineage: the list of the sharings whose rows it has merged.
     /// A site that merges rows like the oldest release (<c>MergeRulesVersion</c> is null) stores no lineages.
     /// </summary>
     private ValueTask<LinkedTable> RecordMergeAsync(

@@ -14,22 +14,23 @@ namespace RaftCluster.Node.Replication.Sites;
 /// shares it at all, B has left, and A removes B from the definition. If B still shares it with C under a newer
 /// definition (a higher <c>Edition</c>), A was removed, and stops sharing the table. Otherwise A waits.
 /// <para>
-/// In this file, <c>self</c> is this site, and <c>site</c> is the local row about the other one. Its list <c>Copied</c>
-/// has an entry for each table that was copied from there. Say A shares <c>orders</c> under the id A1 (the sharing's
-/// <c>Base</c>), and B under B1. Then A's entry is:
-/// <code>
-///                                        LocalBase  RemoteBase  SilencedBase
-/// while A follows the table              A1         B1          0
-/// while B is silent about it             0          B1          A1
-/// while the two definitions don't fit    0          B1          A1   (set by DefinitionSync)
-/// once A has skipped its changes         0          B1          0    (set by PageApplier)
-/// </code>
-/// Only the head tells the two middle states apart: a silent site does not advertise the table. The entry is removed
-/// once the reason for a departure is known.
+/// Here <c>self</c> is this site, and <c>site</c> is the local row about the other one. Its list <c>Copied</c> has an
+/// entry for each table that was copied from there, with the ids (bases) that the two sites drew when they started to
+/// share it: <c>LocalBase</c> and <c>RemoteBase</c>. While the reason for a departure is unknown, the entry is
+/// silenced: <c>LocalBase</c> moves to <c>SilencedBase</c>, which stops the table's replication. Once the reason is
+/// known, the entry is removed.
 /// </para>
 /// </remarks>
 internal sealed class Departures(LocalSite local)
 {
+    /// <summary>Why the other site no longer advertises a table.</summary>
+    private enum Reason
+    {
+        Unknown,
+        OtherSiteLeft,
+        ThisSiteWasRemoved,
+    }
+
     /// <summary>
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
@@ -63,19 +64,23 @@ internal sealed class Departures(LocalSite local)
         return true;
     }
 
-    /// <summary>
-    /// The error for a table that a site has stopped sending without a reason; null if there is none.
-    /// </summary>
-    public static LinkException? FindSilentTableError(SiteRow site, PageHead head) =>
-        site.Copied.FirstOrDefault(copy => copy.SilencedBase != 0 && !IsAdvertised(head, copy.Table))
-            is { Table: var table }
-            ? new LinkException(
-                LinkReason.Definition,
-                $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
-                    + $"'raftctl table unshare {table}'. "
-                    + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
-            )
-            : null;
+    /// <summary>The error for a table that the other site is silent about; null if there is none.</summary>
+    public static LinkException? FindSilentTableError(SiteRow site, PageHead head)
+    {
+        // An entry is also silenced while the two definitions don't fit. But that table is still advertised.
+        var silent = site.Copied.FirstOrDefault(copy => copy.SilencedBase != 0 && !IsAdvertised(head, copy.Table));
+        if (silent is not { Table: var table })
+        {
+            return null;
+        }
+
+        return new LinkException(
+            LinkReason.Definition,
+            $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
+                + $"'raftctl table unshare {table}'. "
+                + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
+        );
+    }
 
     /// <summary>Brings the local definition in line with the fact that the site no longer advertises a table.</summary>
     /// <returns>False if the reason is still unknown, so that a later page must decide.</returns>
@@ -93,87 +98,48 @@ internal sealed class Departures(LocalSite local)
             return true;
         }
 
-        var newDefinition = DefinitionAfterDeparture(
-            table.Definition,
-            self.Name,
-            site.Name,
-            remoteBase: copy.RemoteBase,
-            head,
-            AreOthersSilent(table, self, site)
-        );
+        var areThirdSitesSilent = AreThirdSitesSilent(table, self, site);
+        var current = table.Definition;
+        var newDefinition = FindReason(current, self.Name, copy, head) switch
+        {
+            Reason.OtherSiteLeft => SitesDefinition.Without(current, site.Name, self.Name),
+            Reason.ThisSiteWasRemoved => SitesDefinition.Unshared(current),
+            // The reason no longer matters if no site is left to share the table with.
+            _ => areThirdSitesSilent ? SitesDefinition.Unshared(current) : null,
+        };
         if (newDefinition is null)
         {
             return false;
         }
 
-        // IsImplied: a definition there omitted "sites", maybe by mistake. If the sharing ends here, doctor warns too.
+        // IsImplied only causes a warning: a client there ended the sharing by omitting "sites", maybe by mistake.
         var isImplied = head.LeftTables?.Any(left => left.Name == table.Name && left.IsImplied) == true;
         _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), isImplied, stop);
         return true;
     }
 
-    /// <summary>
-    /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
-    /// </summary>
-    /// <param name="remoteSite">The other site's name.</param>
-    /// <param name="remoteBase">The id (base origin) of its sharing of the table.</param>
-    /// <param name="head">The head of its page.</param>
-    /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
-    private static TableDefinition? DefinitionAfterDeparture(
-        TableDefinition current,
-        string self,
-        string remoteSite,
-        ulong remoteBase,
-        PageHead head,
-        bool areOthersSilent
-    )
+    private static Reason FindReason(TableDefinition current, string self, CopiedTable copy, PageHead head)
     {
         if (head.SharedWithOthersOnly is not { } sharedWithOthersOnly)
         {
-            return DefinitionAfterDepartureOfOldRelease(current, self, remoteSite, areOthersSilent);
+            // Release 0.2.0 does not send that list. But only the table's owner (the first of its sites) removes sites.
+            // So if this site is the owner, it can't have been removed.
+            var isOwner = current.Sites[0] == self;
+            return isOwner ? Reason.OtherSiteLeft : Reason.Unknown;
         }
 
-        if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
+        // The other site has left if it no longer shares the table with any site.
+        if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == copy.RemoteBase) is not { } stillShared)
         {
-            // The other site no longer shares the table with any site: it has left.
-            return SitesDefinition.Without(current, remoteSite, self);
+            return Reason.OtherSiteLeft;
         }
 
-        if (continued.Edition > current.Sharing.Edition)
-        {
-            // It still shares the table, under a newer definition that omits this site: this site was removed.
-            return SitesDefinition.Unshared(current);
-        }
-
-        return DefinitionIfReasonUnknown(current, areOthersSilent);
+        // It shares the table under a definition that omits this site. That counts only if it is the newer one.
+        return stillShared.Edition > current.Sharing.Edition ? Reason.ThisSiteWasRemoved : Reason.Unknown;
     }
 
     /// <summary>
-    /// A site of release 0.2.0 does not list the tables that it shares with others only. But only the table's owner
-    /// (the first of its sites) removes sites. So if this site is the owner, the other one must have left.
-    /// </summary>
-    private static TableDefinition? DefinitionAfterDepartureOfOldRelease(
-        TableDefinition current,
-        string self,
-        string remoteSite,
-        bool areOthersSilent
-    )
-    {
-        var isOwner = current.Sites[0] == self;
-        return isOwner
-            ? SitesDefinition.Without(current, remoteSite, self)
-            : DefinitionIfReasonUnknown(current, areOthersSilent);
-    }
-
-    /// <summary>
-    /// Returns null, to wait. But if all other sites are silent too, the reason no longer matters: no site is left to
-    /// share the table with.
-    /// </summary>
-    private static TableDefinition? DefinitionIfReasonUnknown(TableDefinition current, bool areOthersSilent) =>
-        areOthersSilent ? SitesDefinition.Unshared(current) : null;
-
-    /// <summary>
-    /// The table of a copy, if the entry has the id of its current sharing, which still names the site.
+    /// The local table of an entry. Null if that no longer names the other site, or was dropped or shared anew since.
     /// </summary>
     private Table? FindTableStillSharedWith(SiteRow site, CopiedTable copy)
     {
@@ -182,7 +148,7 @@ internal sealed class Departures(LocalSite local)
             return null;
         }
 
-        var isOfCurrentSharing = copy.LocalBase == table.Definition.Sharing.Base || IsSilent(copy, table);
+        var isOfCurrentSharing = copy.LocalBase == table.Definition.Sharing.Base || IsSilenced(copy, table);
         return isOfCurrentSharing && table.Definition.Sites.Contains(site.Name) ? table : null;
     }
 
@@ -190,7 +156,7 @@ internal sealed class Departures(LocalSite local)
         head.Tables.Any(advertised => advertised.Name == table);
 
     /// <summary>Whether the entry was silenced under the table's current sharing.</summary>
-    private static bool IsSilent(CopiedTable copy, Table table) =>
+    private static bool IsSilenced(CopiedTable copy, Table table) =>
         copy.SilencedBase != 0 && copy.SilencedBase == table.Definition.Sharing.Base;
 
     /// <summary>
@@ -231,9 +197,32 @@ internal sealed class Departures(LocalSite local)
     }
 
     /// <summary>
-    /// The sending side of <see cref="HandleLeftBeforeCopyAsync"/>: lists the tables that this site has copied from
-    /// another site and no longer shares, for the head of a page to that site; null for none. <c>IsImplied</c> says
-    /// that a definition ended the sharing by omitting <c>sites</c>. The flag serves only for a warning.
+    /// Keeps the columns' merge rules if the new definition ends the sharing, because devices and a later sharing still
+    /// merge by them.
+    /// </summary>
+    private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
+    {
+        using var rows = local.Store.Read();
+        return SharingChange.RetainMergeRules(rows, table.Definition, newDefinition);
+    }
+
+    /// <summary>Whether all third sites of the table have stopped advertising it too; true if it has none.</summary>
+    private bool AreThirdSitesSilent(Table table, OwnSite self, SiteRow site)
+    {
+        using var rows = local.Store.Read();
+        var thirdSites = table.Definition.Sites.Where(other => other != self.Name && other != site.Name);
+        return thirdSites.All(third => HasSilencedEntry(third) && !StillAdvertises(third));
+
+        bool HasSilencedEntry(string third) =>
+            SiteRow.Read(rows, third)?.Copied.Any(copy => IsSilenced(copy, table)) == true;
+
+        bool StillAdvertises(string third) =>
+            local.AdvertisedBy(third)?.Any(advertised => advertised.Name == table.Name) == true;
+    }
+
+    /// <summary>
+    /// The only method for the sending side. It builds <c>LeftTables</c> for the head of a page to another site: the
+    /// tables that this site has copied from there, and no longer shares; null for none.
     /// </summary>
     /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
@@ -252,28 +241,5 @@ internal sealed class Departures(LocalSite local)
             })
             .ToImmutableArray();
         return left.IsEmpty ? null : left;
-    }
-
-    /// <summary>
-    /// Keeps the columns' merge rules if the new definition ends the sharing, because devices and a later sharing still
-    /// merge by them.
-    /// </summary>
-    private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
-    {
-        using var rows = local.Store.Read();
-        return SharingChange.RetainMergeRules(rows, table.Definition, newDefinition);
-    }
-
-    /// <summary>Whether all third sites of the table have stopped advertising it too; true if it has none.</summary>
-    private bool AreOthersSilent(Table table, OwnSite self, SiteRow site)
-    {
-        using var rows = local.Store.Read();
-        return table
-            .Definition.Sites.Where(other => other != self.Name && other != site.Name)
-            .All(other =>
-                SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true
-                // A table whose definitions differ has such an entry too, and is still advertised.
-                && local.AdvertisedBy(other)?.Any(advertised => advertised.Name == table.Name) != true
-            );
     }
 }

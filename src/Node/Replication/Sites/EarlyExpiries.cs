@@ -96,9 +96,9 @@ internal static class EarlyExpiries
     }
 
     /// <summary>
-    /// Whether a lease may have been kept alive, and has a row in one of the tables in
-    /// <paramref name="sharingStarts"/>.
+    /// Whether a lease has a row in one of the tables that are about to be copied, and may have been kept alive.
     /// </summary>
+    /// <param name="sharingStarts">For each of those tables, when it was shared.</param>
     private static bool NeedsRenewal(
         LocalSite local,
         IRowReader rows,
@@ -108,19 +108,23 @@ internal static class EarlyExpiries
         Dictionary<string, LinkPosition?> sharingStarts
     )
     {
-        var isKeptAliveHere = local.IsKeptAlive(id);
+        if (local.IsKeptAlive(id))
+        {
+            // This leader has received a keep-alive itself.
+            return rows.RowsOfLease(id).Any(row => sharingStarts.ContainsKey(row.Table));
+        }
 
         // This check reads none of the lease's rows, and rules out most leases.
-        if (!isKeptAliveHere && !sharingStarts.Values.Any(MayBeKeptAlive))
+        if (!sharingStarts.Values.Any(MayBeKeptAliveBefore))
         {
             return false;
         }
 
         return rows.RowsOfLease(id)
-            .Any(row => sharingStarts.TryGetValue(row.Table, out var start) && MayBeKeptAlive(start));
+            .Any(row => sharingStarts.TryGetValue(row.Table, out var start) && MayBeKeptAliveBefore(start));
 
-        bool MayBeKeptAlive(LinkPosition? sharingStart) =>
-            isKeptAliveHere || MayEarlierLeaderHaveRenewed(local, rows, lease, createdRevision, sharingStart);
+        bool MayBeKeptAliveBefore(LinkPosition? sharingStart) =>
+            MayEarlierLeaderHaveRenewed(local, rows, lease, createdRevision, sharingStart);
     }
 
     /// <summary>
@@ -155,15 +159,14 @@ internal static class EarlyExpiries
     // Whether a revision was written before this node's term as the leader.
     private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
     {
-        // A compacted revision has no known term. LeaderSince is what this node had applied when it became the leader.
-        if (revision < rows.OldestRevision)
+        if (revision >= rows.OldestRevision)
         {
-            return revision <= local.LeaderSince();
+            using var iterator = rows.Changes(new ChangePosition(revision));
+            return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
         }
 
-        // That comparison is not exact, because a new leader still applies entries of earlier terms. So where the
-        // history has the revision, compare its Raft term with the one in which this node leads.
-        using var iterator = rows.Changes(new ChangePosition(revision));
-        return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
+        // A compacted revision has no known Raft term. LeaderSince is what this node had applied when it became the
+        // leader. That is less exact, because a new leader still applies entries of earlier terms.
+        return revision <= local.LeaderSince();
     }
 }

@@ -70,8 +70,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     }
 
     /// <summary>
-    /// Whether the other site's last transaction before this page has another position than when the link read it. That
-    /// site was then rolled back, and has written the same revision again.
+    /// Whether the other site was rolled back, and has written a revision anew. The cursor's <c>Mark</c> identifies the
+    /// last transaction that the link has read, and the head's <c>Before</c> the one that the site now has there.
     /// </summary>
     private bool HasReusedRevision(PageHead head) => LinkPosition.Differ(cursor.Mark, head.Before);
 
@@ -116,9 +116,9 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
 
     /// <summary>
-    /// Whether this site has been upgraded, and should now switch to a newer version of the logic that merges rows (the
-    /// merge rules). Each page format allows the version of the same number. The switch prevents a downgrade to 0.2.0,
-    /// so it waits until it is useful: until a site with a later release shares a table with this one.
+    /// Whether to switch to a newer version of the logic that merges rows (the merge rules). Those versions are
+    /// numbered like the page formats, so a site that accepts format 3 may use version 3. The switch prevents a
+    /// downgrade to 0.2.0. So it waits until it is useful: until a site with a later release shares a table.
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
     {
@@ -136,14 +136,22 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         CancellationToken stop
     )
     {
-        // Pages in the older formats don't say which rows are on clients' leases. So once both sites accept the third,
-        // a comparison fetches that for the tables which are already copied. Comparisons are numbered (Round), and
-        // storing a number that neither site has used starts one.
-        var bothAcceptClientLeases = PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).ClientLeases;
-        var hasLackedClientLeases = !storedOther.Copied.IsEmpty && !PageFeatures.Of(storedOther.Format).ClientLeases;
-        var startsComparison = hasLackedClientLeases && bothAcceptClientLeases;
-        var round = startsComparison ? Math.Max(storedOther.Round, head.Round) + 1 : storedOther.Round;
+        // Comparisons of both sites' rows are numbered (Round). Storing a number that neither site has used starts one.
+        var round = NeedsComparisonAfterUpgrade(self, storedOther, head)
+            ? Math.Max(storedOther.Round, head.Round) + 1
+            : storedOther.Round;
         return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);
+    }
+
+    /// <summary>
+    /// Pages in the older formats don't say which rows are on clients' leases. Once both sites accept a format that
+    /// does, a comparison must fetch that for the tables which are already copied.
+    /// </summary>
+    private static bool NeedsComparisonAfterUpgrade(OwnSite self, SiteRow storedOther, PageHead head)
+    {
+        var hasCopiedWithoutLeases = !storedOther.Copied.IsEmpty && !PageFeatures.Of(storedOther.Format).ClientLeases;
+        var bothAcceptLeases = PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).ClientLeases;
+        return hasCopiedWithoutLeases && bothAcceptLeases;
     }
 
     /// <summary>
@@ -171,7 +179,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             storedOther = storedOther with { GapTime = local.Now };
         }
 
-        // Also request the changes that came from this site itself (the echo), as after any interruption.
+        // As after any interruption, also request the changes that came from this site (the echo), in case it has lost
+        // them itself.
         cursor.RestartEcho();
         status.NoteRestart();
 

@@ -32,9 +32,9 @@ internal static partial class IncomingChanges
         };
 
     /// <summary>
-    /// Whether a change has a large row that is merged by columns exactly as it is stored here, so that it need not
-    /// even be decoded. That is usual after concurrent writes, because each site sends the result of its merge to the
-    /// other.
+    /// A shortcut for large rows in tables that merge by columns: whether the change's record is already stored
+    /// here, so that it need not be decoded. That is usual after concurrent writes, because each site sends the result
+    /// of its merge to the other.
     /// </summary>
     /// <exception cref="LinkException">The change is malformed.</exception>
     public static bool IsStoredAlready(IRowReader rows, Table table, in SiteChange change)
@@ -51,8 +51,8 @@ internal static partial class IncomingChanges
     }
 
     /// <summary>
-    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send. A
-    /// comparison repairs such a row, but does not report it as a difference.
+    /// Whether the local row has the same versions, and only lacks the time at which it expires. Older releases did
+    /// not send that. A comparison repairs such a row, but does not report it as a difference.
     /// </summary>
     public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord incoming)
     {
@@ -79,23 +79,32 @@ internal static partial class IncomingChanges
             return false;
         }
 
-        // To keep version vectors short, each site moves unused origins (writer ids) from a row's vector into
-        // Forgotten, which is called folding. The other site may still list such origins. They would look new, so take
-        // them out.
-        incoming = EndedOrigins.WithoutFolded(
-            incoming,
-            stored.Versions.Seen,
-            () =>
-                PageFeatures.Of(OwnSite.Read(rows)?.MergeRulesVersion).FoldedOrigins
-                    ? SharedRows.Forgotten(rows, table.Name, revision)
-                    : VersionVector.Empty
-        );
+        incoming = WithoutOriginsFoldedHere(rows, table, incoming, stored);
 
-        // One kind of record must wait although it adds something. Example: a row had the write a from this site and b
-        // from the other, and both have expired here. The other site has kept b alive, and has not received a. Reviving
-        // only b would let a client overwrite a without having read it. So the record does not count as new. That site
-        // sends the row again once it has both writes.
+        // The merge skips a record that would bring back only a part of a row that has expired here. The other site
+        // sends that row again once it has all of its writes.
         return stored.Lacks(incoming) && !stored.MustDelayRevival(incoming);
+    }
+
+    /// <summary>
+    /// To keep version vectors short, each site moves the origins (writer ids) that are no longer used from a row's
+    /// vector to the table's, which is called folding. The other site may not have done so yet. Its record would then
+    /// look new only because it still lists them.
+    /// </summary>
+    private static SharedRecord WithoutOriginsFoldedHere(
+        IRowReader rows,
+        Table table,
+        SharedRecord incoming,
+        SharedRecord stored
+    )
+    {
+        return EndedOrigins.WithoutFolded(incoming, stored.Versions.Seen, ReadVectorOfTable);
+
+        // Most records don't need it, so it is read only on demand. Older merge rules don't fold.
+        VersionVector ReadVectorOfTable() =>
+            PageFeatures.Of(OwnSite.Read(rows)?.MergeRulesVersion).FoldedOrigins
+                ? SharedRows.Forgotten(rows, table.Name, rows.Position.Revision)
+                : VersionVector.Empty;
     }
 
     /// <summary>A lost version is new if it is not stored, or names more winners than the stored one.</summary>

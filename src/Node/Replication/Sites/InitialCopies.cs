@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequests requests, LinkStatus status)
 {
-    /// <summary>A transfer requests page 2 while it applies page 1, so only request 3 proves any progress.</summary>
+    /// <summary>
+    /// A transfer requests page 2 before it has applied page 1. So only its third request shows that it can both fetch
+    /// and apply pages.
+    /// </summary>
     private const int RequestsThatProveProgress = 3;
 
     /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
@@ -29,8 +32,8 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <summary>The tables that are not followed yet, and can be copied now.</summary>
     public List<LinkedTable> FindDue(List<LinkedTable> tables, List<LinkedTable> followed)
     {
-        // Advertised.Revision wrote the table's definition at the other site. A copy from before that could find the
-        // table missing, or defined otherwise. If no table is followed, the copy is made at the newest revision.
+        // The copy is made at the link's position, or at the newest revision if no table is followed. That must not be
+        // before the table's current definition (Advertised.Revision), or the table could be missing or different.
         var copiesAtNewest = followed.Count == 0;
         return tables
             .Except(followed)
@@ -41,7 +44,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// <summary>Runs or resumes the initial copy of tables.</summary>
     /// <param name="hasFollowedTables">Whether the link already follows other tables.</param>
     /// <param name="head">The head of the other site's latest page, with its newest revision.</param>
-    /// <param name="problem">Why some other table can't be replicated; null for none.</param>
+    /// <param name="problem">Why some other table can't be replicated, to show in the status; null for none.</param>
     /// <returns>
     /// False if the other site has lost the revision of the followed tables. The link must then copy all tables again.
     /// </returns>
@@ -55,27 +58,34 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
         CancellationToken stop
     )
     {
-        // A copy at another revision than the followed tables have would split a transaction that writes both.
-        var revision = hasFollowedTables ? cursor.LastApplied : (long?)null;
+        // The copy must be at the revision that the followed tables have reached, or it would split a transaction
+        // that writes both kinds of tables. Without followed tables, any revision will do (null).
+        var requiredRevision = hasFollowedTables ? cursor.LastApplied : (long?)null;
         var transfer =
-            FindResumableTransfer(site, tables, revision)
-            ?? await StartTransferAsync(site, tables, revision ?? head.Revision, stop);
-        Invariant.Holds(transfer.Revision == (revision ?? transfer.Revision), "followed tables are at one revision");
+            FindResumableTransfer(site, tables, requiredRevision)
+            ?? await StartTransferAsync(site, tables, requiredRevision ?? head.Revision, stop);
+        Invariant.Holds(
+            requiredRevision is null || transfer.Revision == requiredRevision,
+            "followed tables are at one revision"
+        );
+
+        // If the transfer throws, the field keeps it for the next call.
         _transfer = transfer;
-        var requested = 0;
+        var requestCount = 0;
         await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
         _transfer = null;
 
         // Without followed tables a lost revision does no harm: the next step starts a copy at a newer one.
-        return !(transfer.IsRevisionCompacted && hasFollowedTables);
+        var hasLostRequiredRevision = transfer.IsRevisionCompacted && hasFollowedTables;
+        return !hasLostRequiredRevision;
 
         Task<SitePage> GetCopyPageAsync(string query)
         {
             status.NoteCopying(transfer.Table);
 
-            if (++requested >= RequestsThatProveProgress)
+            if (++requestCount >= RequestsThatProveProgress)
             {
-                // What had stalled the link earlier has ended, and a long copy must not look stalled.
+                // The link works again. Replace any earlier fault in its status now, or a long copy would look stalled.
                 status.ReportFault(problem);
             }
 

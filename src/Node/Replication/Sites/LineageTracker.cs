@@ -112,18 +112,13 @@ internal sealed class LineageTracker(LocalSite local)
         var localLineage = TableLineage.OfSharing(row.Text, table.Local.Definition.Sharing);
         var remoteLineage = TableLineage.OfSharing(advertised.Lineage, table.RemoteDefinition.Sharing);
 
-        // Check again, because the link to a third site may have changed the lineage since Check read it. NoCopy is the
-        // most lenient value, so it adds no rejection of its own. With Starting, the link retries and reports no fault.
-        if (
-            !isFollowed
-            && FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase: NoCopy) is not null
-        )
+        // The link to a third site may have changed the lineage since Check read it.
+        if (!isFollowed)
         {
-            throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
+            ThrowIfNoLongerMergeable(advertised, localLineage, remoteLineage);
         }
 
-        // The merged lineage lists the sharings of both tables. If it adds a later sharing of a site that had already
-        // merged here, that site has left the table and returned.
+        // The merged lineage lists the sharings of both tables. The table's owner is the first of its sites.
         var merged = localLineage.MergedWith(remoteLineage);
         var isTableOwner = table.Local.Definition.Sites[0] == self;
         if (isTableOwner && localLineage.ShowsReturningSite(merged))
@@ -142,10 +137,27 @@ internal sealed class LineageTracker(LocalSite local)
         return table;
     }
 
+    /// <summary>With the reason <c>Starting</c>, the link retries without reporting a fault.</summary>
+    private static void ThrowIfNoLongerMergeable(
+        AdvertisedTable advertised,
+        TableLineage localLineage,
+        TableLineage remoteLineage
+    )
+    {
+        // Check has already judged the earlier copy, and NoCopy causes no rejection of its own.
+        if (FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase: NoCopy) is not null)
+        {
+            throw new LinkException(
+                LinkReason.Starting,
+                $"the table {advertised.Name} has merged with another one meanwhile"
+            );
+        }
+    }
+
     /// <summary>
-    /// Raises the edition of an otherwise unchanged definition, because some site B has left the table and returned. A
-    /// third site may learn of the departure only now, and remove B from its own definition. The higher edition makes
-    /// it adopt the owner's list of sites again, which has B.
+    /// Raises the edition (the definition's change counter) after some site B has left the table and returned. A third
+    /// site may learn of the departure only now, and remove B from its own definition. The higher edition makes it
+    /// adopt the owner's list of sites again, which has B.
     /// </summary>
     private async ValueTask<LinkedTable> RaiseEditionAsync(LinkedTable table, CancellationToken stop)
     {
@@ -211,9 +223,8 @@ internal sealed class LineageTracker(LocalSite local)
             return null;
         }
 
-        // A site that has left a table stays out until the owner has added it again. HasLeft needs two signs of that:
-        // the table's edition has risen by two, and the site that stayed has no copy of the leaver's earlier sharing.
-        // CopiedRequesterBase is the sharing of this site that the other site has copied, or 0.
+        // A site that has left a table stays out until the owner has added it again. To tell that, HasLeft must know
+        // which of the leaving site's sharings the remaining site has copied.
         var hasThisSiteLeft = localLineage.HasLeft(remoteLineage, copiedByOther: advertised.CopiedRequesterBase);
         if (hasThisSiteLeft)
         {

@@ -23,17 +23,17 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time)
 {
     /// <summary>
-    /// The return that a site makes if it leaves its spare origin now. It is null if the revision before the start has
-    /// no timeline (the id of one leader's term), by which other runs could recognize it.
+    /// The record to store if this site leaves its spare origin now. A timeline is the range of revisions that one
+    /// leader has written, and has a random id. Other runs recognize <c>Before</c> by that id, so the result is null if
+    /// that revision has no timeline.
     /// </summary>
     public static OriginReturn? Of(IRowReader rows, OwnSite self)
     {
-        // Find the last revision before the restart. SpareSince is the last one before the switch to the spare origin,
-        // but background jobs may have written between the restart and the switch. The same leader wrote all of that,
-        // so go back to just before the first revision of its timeline.
+        // Find the last revision before the restart. The first leader after the restart has switched to the spare
+        // origin, but its background jobs may have written earlier. So go back to just before that leader's timeline.
         var switchRevision = self.SpareSince + 1;
-        var firstAfterStart = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= switchRevision).First;
-        var (timeline, revision) = rows.Timelines.At(firstAfterStart - 1);
+        var timelineOfSwitch = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= switchRevision);
+        var (timeline, revision) = rows.Timelines.At(timelineOfSwitch.First - 1);
         if (timeline == 0)
         {
             return null;
@@ -59,6 +59,7 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
         var hasStartedFromThisHistory = rows.Timelines.At(Before.Revision) == Before.OnTimeline;
         if (hasStartedFromThisHistory)
         {
+            // The other run lacked the writes after Before. Those that all sites have confirmed are safe.
             return HasWritesAfter(rows, definitions, Math.Max(Before.Revision, confirmed), Before.Time);
         }
 
@@ -68,25 +69,26 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
             && HasWritesAfter(rows, definitions, confirmed, LinkPosition.Of(rows, confirmed)?.Time ?? 0);
     }
 
-    /// <summary>Whether any shared row has a write that <see cref="Origin"/> made after a revision.</summary>
-    /// <remarks>
-    /// It scans the rows' version vectors in <c>$versions</c>, because the log may be compacted. A vector that changed
-    /// after the revision, as by a merge, may still list an older write of the origin. Two filters rule that out: the
-    /// vector as of the revision, if the history still has it, and <paramref name="time"/>, which is the time of that
-    /// revision or an earlier one.
-    /// </remarks>
+    /// <summary>
+    /// Whether any shared row has a write that <see cref="Origin"/> made after a revision. The log may be compacted, so
+    /// it scans the rows' records in <c>$versions</c>. Their version vectors have the last write of each origin.
+    /// </summary>
+    /// <param name="time">The time of that revision, or an earlier one.</param>
     private bool HasWritesAfter(IRowReader rows, Definitions definitions, long revision, long time)
     {
         var isRetained = revision >= Math.Max(1, rows.OldestRevision);
         foreach (var table in SitePageBuilder.SharedTables(rows, definitions))
         {
+            // In each table, a site writes under a variant of its origin.
             var origin = SiteNames.OriginInSharing(Origin, table.Definition.Sharing.Base);
             var records = rows.Range(SystemTables.Versions, SharedRows.KeysOf(table.Name), rows.Position.Revision);
             foreach (var record in records.Where(record => record.Revision > revision))
             {
-                var candidates = SeenIn(record).Where(write => write.Origin == origin && write.Time >= time);
-                var before = isRetained ? rows.Get(SystemTables.Versions, record.Key.Span, revision) : null;
-                if (!SeenIn(before).Covers(candidates))
+                // The record has changed since, but perhaps only by another site's write. The origin's write does not
+                // count if it is older than the given time, or if the record already had it at that revision.
+                var recentWrites = VectorOf(record).Where(write => write.Origin == origin && write.Time >= time);
+                var recordThen = isRetained ? rows.Get(SystemTables.Versions, record.Key.Span, revision) : null;
+                if (!VectorOf(recordThen).Covers(recentWrites))
                 {
                     return true;
                 }
@@ -95,7 +97,7 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
 
         return false;
 
-        static VersionVector SeenIn(Row? record) =>
+        static VersionVector VectorOf(Row? record) =>
             record is null ? VersionVector.Empty : SharedRecord.Read(record.Value).Versions.Seen;
     }
 }

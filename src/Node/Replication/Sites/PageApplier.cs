@@ -11,8 +11,13 @@ namespace RaftCluster.Node.Replication.Sites;
 /// stored position, and retains its history from there on.
 /// </summary>
 /// <remarks>
+/// Storing a position creates a revision here, which the other sites pull in turn. If each of them then stored its new
+/// position too, idle sites would write forever. So a revision that only stores positions does not count as a write,
+/// and a link normally passes it only in memory.
+/// <para>
 /// The changes are buffered in chunks, each of which becomes one log entry. Every such entry rewrites the site's row,
 /// on the condition that it is unchanged. So each write returns the row with its new revision, for the next write.
+/// </para>
 /// </remarks>
 internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
 {
@@ -55,23 +60,12 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
 
-        // A client's session may be waiting for the stored position to pass this page.
-        var isAwaitedBySession = head.IsAwaited;
-
-        // Whether any revision since the stored position did more than store the positions of the other site's links.
-        // head.Moved says that of this page, and the cursor of the earlier pages that were not stored.
-        var hasPassedWrites = cursor.HasPassedWrites || head.Moved || isAwaitedBySession;
-        var isPositionDue = isAwaitedBySession || IsPositionDue(site, head, hasPassedWrites);
-        var hasRows = incoming.WrittenTables.Count > 0;
-
-        // The last reason concerns tables in which only a row's home site may write it. This site forwards a client's
-        // write to the home, and responds once the stored position has passed that write. So a page that touches such a
-        // table is stored even if it has no new row, as when a third site has delivered the write first.
-        if (hasRows || hasInvalidatedCopy || isPositionDue || incoming.MayUnblockForwardedWrite)
+        // Whether the other site has made any write since the stored position. Moved says that of this page.
+        var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
+        if (ShouldStorePage(site, head, incoming, hasPassedWrites) || hasInvalidatedCopy)
         {
-            // This site reports its position to third sites, which store it. While the other site is idle, report the
-            // position from before (IdleSince) instead of the newest (Mark). Otherwise each stored position would make
-            // the next site store one, in an endless circle.
+            // This site reports its position to third sites, which store it. While the other site makes no writes, it
+            // keeps reporting the last position from before (IdleSince), so that they have nothing new to store.
             var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
             await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }
@@ -135,26 +129,41 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         }
     }
 
-    /// <summary>
-    /// Whether to store the position although the page has no rows to apply. It is worth a log entry from time to time
-    /// if it lets one of the two sites compact its history. Revisions that only store positions are no reason, or two
-    /// idle sites would keep storing each other's positions forever.
-    /// </summary>
+    /// <summary>Whether a page is worth a log entry.</summary>
+    private bool ShouldStorePage(SiteRow site, PageHead head, IncomingPage incoming, bool hasPassedWrites)
+    {
+        // Two kinds of requests wait until the stored position has passed a write at the other site: a read whose
+        // session token names that write (IsAwaited), and a write that this site has forwarded there. They need the
+        // position even if no row is new, as when a third site has delivered the write first.
+        var isPositionDue = head.IsAwaited || IsPositionDue(site, head, hasPassedWrites);
+        var hasRows = incoming.WrittenTables.Count > 0;
+        return hasRows || isPositionDue || incoming.MayUnblockForwardedWrite;
+    }
+
+    /// <summary>Whether to store the position alone, for a reason that is not urgent.</summary>
     private bool IsPositionDue(SiteRow site, PageHead head, bool hasPassedWrites)
     {
         // The other site can compact the writes that the stored position has passed. This site can compact its own
         // revisions up to the stored Confirmed, which is the position of the other site's link.
         var newlyConfirmedRevisions = head.Confirmed - site.Confirmed;
         var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
+
         // Sites that share no table hold no history for each other.
         var sharesTables = !head.Tables.IsEmpty;
-        // A client's session may wait for a stored position, in two more cases. Its token may name a third site, whose
-        // position the other site relays. Or it may name a revision that only stored a position, if that site has had
-        // more than MaxSkipped of those in a row (see SharedRevision).
-        var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
-        var isBeyondSearch = head.Next - site.Position > SharedRevision.MaxSkipped;
-        var helpsSessions = hasNewThirdSitePositions || isBeyondSearch;
+        var helpsSessions = MayHelpSessions(site, head);
         return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
+    }
+
+    /// <summary>The two cases in which a session token needs a page that is not marked <c>IsAwaited</c>.</summary>
+    private static bool MayHelpSessions(SiteRow site, PageHead head)
+    {
+        // The token names a third site, whose changes arrive through the other site.
+        var hasNewThirdSitePositions = !(RelayedAfter(site, head) ?? []).SequenceEqual(site.Relayed ?? []);
+
+        // A token normally names the other site's last write. If that site finds none in its last MaxSkipped revisions,
+        // the token names a revision that only stored a position.
+        var isFarBehind = head.Next - site.Position > SharedRevision.MaxSkipped;
+        return hasNewThirdSitePositions || isFarBehind;
     }
 
     /// <summary>

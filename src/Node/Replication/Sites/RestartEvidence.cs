@@ -9,13 +9,14 @@ namespace RaftCluster.Node.Replication.Sites;
 /// of <c>$sites</c>. Without evidence to the contrary, the node assumes a complete restart.
 /// </summary>
 /// <remarks>
-/// There are two kinds of evidence:
+/// Either of two things shows that the origin is chosen already:
 /// <list type="number">
+/// <item>A leader that this node has seen alive has written the site's own row. That serves an idle cluster.</item>
 /// <item>The node has applied a write that is newer than its own start. In a rolling restart that comes soon, because
 /// the leader goes on writing. After a complete restart, clients can't write before the leader has chosen.</item>
-/// <item>The site's own row was written by a leader that this node has seen alive. That serves an idle cluster.</item>
 /// </list>
-/// A timeline is the range of revisions that one leader has written in one term, from the revision <c>First</c> on.
+/// A timeline is the range of revisions that one leader has written in one <c>Term</c>, from the revision <c>First</c>
+/// on. The <c>Id</c> 0 means that there is no timeline.
 /// </remarks>
 internal sealed class RestartEvidence(LocalSite local)
 {
@@ -42,7 +43,7 @@ internal sealed class RestartEvidence(LocalSite local)
     public bool HasClusterContinued(IRowReader rows)
     {
         var ownRowRevision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
-        return IsOfLiveLeader(rows, ownRowRevision) || IsAfterStart(rows, LastWriteAfterChoice(rows, ownRowRevision));
+        return IsOfLiveLeader(rows, ownRowRevision) || IsAfterStart(rows, LastWriteThatCounts(rows, ownRowRevision));
     }
 
     /// <summary>Whether a leader that was alive after this node's start has written a revision.</summary>
@@ -53,14 +54,21 @@ internal sealed class RestartEvidence(LocalSite local)
     }
 
     /// <summary>
-    /// The last revision that counts as evidence of the first kind. Any write of another leader counts, because that
-    /// leader sees to the origin itself. If this node leads, its background jobs may have written before it has chosen
-    /// an origin. So of its own term, only a write of the site's own row counts.
+    /// The newest revision that can serve as evidence of the second kind. Any write of another leader counts, because
+    /// that leader sees to the origin itself.
     /// </summary>
-    private long LastWriteAfterChoice(IRowReader rows, long ownRowRevision) =>
-        rows.Timelines.Last is { Id: not 0 } last && last.Term == local.Consensus.LedTerm
-            ? Math.Max(last.First - 1, ownRowRevision)
-            : rows.Position.Revision;
+    private long LastWriteThatCounts(IRowReader rows, long ownRowRevision)
+    {
+        if (rows.Timelines.Last is { Id: not 0 } own && own.Term == local.Consensus.LedTerm)
+        {
+            // This node leads, and its background jobs may have written before it has chosen an origin. So of its own
+            // writes, only one of the site's own row counts.
+            var lastOfEarlierLeaders = own.First - 1;
+            return Math.Max(lastOfEarlierLeaders, ownRowRevision);
+        }
+
+        return rows.Position.Revision;
+    }
 
     /// <summary>
     /// Whether a revision was written after this node started. Its time is checked too, because a starting node still

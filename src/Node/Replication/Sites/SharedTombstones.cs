@@ -9,13 +9,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
-/// row. Under the same conditions, the sweep shortens the version vectors of rows. A site changes its origin (writer
-/// id) now and then, and the ones that it no longer uses (<see cref="EndedOrigins"/>) are folded: moved from the row's
-/// vector to the table's.
+/// row.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
 /// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and
 /// without the tombstone it would bring the row back. The table keeps one version vector for all forgotten tombstones.
+/// </para>
+/// <para>
+/// Under the same conditions, the sweep shortens the version vectors of rows. A site changes its origin (writer id) now
+/// and then. If A1 and A2 are origins of A, a row with the vector {A1: 3, A2: 5, B: 4} no longer needs the ended origin
+/// A1 (<see cref="EndedOrigins"/>). That entry is folded: it moves to the table's vector.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
@@ -38,33 +41,33 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     {
         foreach (var (table, limit) in FindLimits())
         {
-            if (_sweptLimits.GetValueOrDefault(table.Name) == limit)
+            if (_sweptLimits.GetValueOrDefault(table.Name) != limit)
             {
-                continue;
+                await SweepTableAsync(table, limit, stop);
+                _sweptLimits[table.Name] = limit;
+            }
+        }
+    }
+
+    /// <summary>Scans a table's records in <c>$versions</c>, and proposes one transaction for each batch.</summary>
+    private async Task SweepTableAsync(Table table, SweepLimit limit, CancellationToken stop)
+    {
+        KeyRange? remainingKeys = SharedRows.KeysOf(table.Name);
+        while (remainingKeys is { } keys)
+        {
+            var changes = new ArrayBufferWriter<byte>();
+            remainingKeys = CollectForgettable(table, keys, limit, changes);
+            if (changes.WrittenCount > 0)
+            {
+                // Forgetting uses the operation that merges another site's changes, with the sender 0 for none.
+                var forget = new Operation.MergeChanges(Sender: 0, changes.WrittenMemory);
+
+                // The requirement makes the transaction fail if the table's definition has changed meanwhile.
+                var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
+                await (limit.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop));
             }
 
-            // Scan the table's records in $versions, and propose one transaction for each batch.
-            KeyRange? keys = SharedRows.KeysOf(table.Name);
-            while (keys is { } rest)
-            {
-                var changes = new ArrayBufferWriter<byte>();
-                keys = CollectForgettable(table, rest, limit, changes);
-                if (changes.WrittenCount > 0)
-                {
-                    // Forgetting uses the operation that merges another site's changes, with the sender 0 for none.
-                    var forget = new Operation.MergeChanges(Sender: 0, changes.WrittenMemory);
-
-                    // The requirement makes the transaction fail if the table's definition has changed meanwhile.
-                    var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
-                    await (
-                        limit.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop)
-                    );
-                }
-
-                stop.ThrowIfCancellationRequested();
-            }
-
-            _sweptLimits[table.Name] = limit;
+            stop.ThrowIfCancellationRequested();
         }
     }
 
@@ -136,20 +139,15 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 return keys with { Start = row.Key };
             }
 
-            // Forget a tombstone that all sites have received, once no write from before it can still arrive. Its time
-            // is the latest in its version vector (Seen).
             var record = SharedRecord.Read(row.Value);
-            if (
-                row.Revision <= limit.ConfirmedByAll
-                && record.IsTombstone
-                && SharedRows.LatestTimeIn(record.Versions.Seen) < limit.CompleteBefore
-            )
+            if (IsForgettable(row, record, limit))
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
                 bytes += row.Value.Length;
             }
             else if (limit.Folds && FindFoldable(rows, row, record, limit) is { Origins.IsEmpty: false } ended)
             {
+                // A change always carries a record. This one has only the row's key, and the origins to fold.
                 var fold = new SharedRecord(record.Key, RowVersions.Of(ended, versions: []));
                 new SiteChange(SiteChangeKind.Fold, table.Name, fold.ToArray()).WriteTo(changes);
                 bytes += row.Value.Length;
@@ -159,16 +157,22 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         return null;
     }
 
+    /// <summary>Whether a record is a tombstone that all sites have, and no earlier write can still arrive.</summary>
+    private static bool IsForgettable(Row row, SharedRecord record, SweepLimit limit) =>
+        row.Revision <= limit.ConfirmedByAll
+        && record.IsTombstone
+        && SharedRows.LatestTimeIn(record.Versions.Seen) < limit.CompleteBefore;
+
     /// <summary>
-    /// The unused origins of a row that may be folded. All sites must have confirmed a state of the row in which they
-    /// were already unused. If the row has changed since the confirmed revision, its state as of that revision decides.
-    /// Otherwise a busy row could never be folded.
+    /// The ended origins of a row that may be folded: all sites have confirmed a state of the row in which they had
+    /// ended, and no write from before theirs can still arrive.
     /// </summary>
     private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, SweepLimit limit)
     {
         var ended = EndedOrigins.In(record);
         if (!ended.Origins.IsEmpty && row.Revision > limit.ConfirmedByAll)
         {
+            // A busy row's newest state may never be confirmed. So the last confirmed one decides, if it is retained.
             var isRetained = limit.ConfirmedByAll >= Math.Max(1, rows.OldestRevision);
             var confirmed = isRetained ? rows.Get(SystemTables.Versions, row.Key.Span, limit.ConfirmedByAll) : null;
             ended = confirmed is null ? VersionVector.Empty : EndedOrigins.In(SharedRecord.Read(confirmed.Value));

@@ -10,10 +10,15 @@ namespace RaftCluster.Node.Replication.Sites;
 /// (the first of the sites, where the definition is changed). A table is shared if its <c>Sites</c> are not empty.
 /// </summary>
 /// <remarks>
-/// <c>TablePut</c> first calls <see cref="InheritSharing"/> if a request for a shared table omits <c>sites</c>. But
-/// such a request ends the sharing if it names a revision in If-Match, and <see cref="OnlyLacksSharing"/> holds.
-/// Then <see cref="ValidateAndApply"/> decides whether the sharing ends, starts, or continues. Last come
-/// <see cref="RetainMergeRules"/> and <see cref="RecordEnd"/>, which links also call when another site leaves.
+/// <c>TablePut</c>, which handles the request, calls the methods in this order:
+/// <list type="number">
+/// <item>If the request omits the <c>sites</c> of a shared table, <see cref="InheritSharing"/> fills them in. The
+/// exception is a request with a revision in If-Match for which <see cref="OnlyLacksSharing"/> holds. That one ends the
+/// sharing, and such an end is called implied.</item>
+/// <item><see cref="ValidateAndApply"/> decides whether the sharing ends, starts, or continues.</item>
+/// <item><see cref="RetainMergeRules"/> and <see cref="RecordEnd"/> complete a definition whose sharing has ended.
+/// Links also call these two when another site leaves.</item>
+/// </list>
 /// </remarks>
 internal static class SharingChange
 {
@@ -32,17 +37,25 @@ internal static class SharingChange
     /// <param name="after">The new definition.</param>
     /// <param name="now">The time, in microseconds since 1970.</param>
     /// <param name="isImplied">Whether a request omits <c>sites</c>. One that states them confirms the end.</param>
-    public static TableDefinition RecordEnd(TableDefinition? before, TableDefinition after, long now, bool isImplied) =>
-        after with
+    public static TableDefinition RecordEnd(TableDefinition? before, TableDefinition after, long now, bool isImplied)
+    {
+        var isShared = !after.Sites.IsEmpty;
+        if (isShared)
         {
-            SharingEnd = before switch
-            {
-                _ when !after.Sites.IsEmpty => null,
-                { Sites.IsEmpty: false } => new SharingEnd(now, isImplied),
-                { SharingEnd: { } earlier } => earlier with { IsImplied = earlier.IsImplied && isImplied },
-                _ => null,
-            },
-        };
+            return after with { SharingEnd = null };
+        }
+
+        var endsNow = before is { Sites.IsEmpty: false };
+        if (endsNow)
+        {
+            return after with { SharingEnd = new SharingEnd(now, isImplied) };
+        }
+
+        // The table stays unshared. An earlier end stays implied until a request confirms it.
+        var earlier = before?.SharingEnd;
+        var carriedOver = earlier is null ? null : earlier with { IsImplied = earlier.IsImplied && isImplied };
+        return after with { SharingEnd = carriedOver };
+    }
 
     /// <summary>
     /// Completes a definition with the table's sharing: its sites, rules and homes. A service that defines its table at

@@ -74,18 +74,24 @@ internal sealed class SiteIdentity
         var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
         var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
         var identityUpdate = identity.ToConditionalWrite(rows);
+        return identityUpdate with { Then = [.. identityUpdate.Then, .. SuspendLinksIfRestored(rows, self)] };
+    }
 
-        // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
-        // suspends its links to all other sites, unless an operator has restored it with --replace-site. That option is
-        // ignored if the site has writes that a merge could delete (HasStrandedWrites), because the operator must first
-        // save those rows.
-        var isRestored = self is not null;
+    /// <summary>
+    /// A restored cluster may be a copy for a test, which must not touch the live sites. So these writes suspend its
+    /// links to all other sites, unless an operator has restored it with <c>--replace-site</c>.
+    /// </summary>
+    /// <param name="stored">The identity from before the restore; null for a new site.</param>
+    private IEnumerable<Operation> SuspendLinksIfRestored(IRowReader rows, OwnSite? stored)
+    {
+        var isRestored = stored is not null;
         var otherSites = SiteRow.ReadAll(rows).Others;
-        var sitesToSuspend = isRestored ? otherSites : [];
+        var sitesToUpdate = isRestored ? otherSites : [];
+
+        // The option is ignored if the site has writes that a merge could delete. The operator must first save those.
         var isReplacement =
-            self is { HasStrandedWrites: false } && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
-        var suspensions = sitesToSuspend.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
-        return identityUpdate with { Then = [.. identityUpdate.Then, .. suspensions] };
+            stored is { HasStrandedWrites: false } && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
+        return sitesToUpdate.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
     }
 
     /// <summary>

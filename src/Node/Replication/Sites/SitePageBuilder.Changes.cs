@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The part of the page builder that turns one change in the local change log into what the requesting site ("the
 /// site") needs of it. The iterator that the methods get stands on that change.
 /// <para>
-/// Only changes of two system tables are sent: the rows' records (their versions and version vectors) in
-/// <c>$versions</c>, and the versions that lost a conflict in <c>$conflicts</c>. A key of either starts with the shared
-/// table's name and a zero byte. <c>$conflicts</c> also lists open conflicts. Those are read as records without
-/// versions, which <c>Add</c> leaves out.
+/// Only changes of two system tables are sent. A key of either starts with the shared table's name and a zero byte.
+/// <c>$versions</c> has a record for each row: its versions and its version vector. <c>$conflicts</c> has the lost
+/// versions. If two sites write a row concurrently and one write wins, the other is kept there for clients to inspect.
+/// <c>$conflicts</c> also lists open conflicts. Those are read as records without versions, which <c>Add</c> omits.
 /// </para>
 /// <para>
 /// <c>_rows</c> is the read view, <c>_tables</c> has the tables that are shared with the site, and <c>Format</c> is the
@@ -43,8 +43,8 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
-        // The key without a row's key holds the version vector that covers the table's removed tombstones. Only a table
-        // copy sends that.
+        // A key that ends after the zero byte names no row. It holds the version vector that covers the table's removed
+        // tombstones, which only a table copy sends.
         var hasNoRowKey = iterator.Key.IndexOf((byte)0) == iterator.Key.Length - 1;
         if (hasNoRowKey || SharedTableOf(iterator.Key) is not { } table)
         {
@@ -71,30 +71,37 @@ internal sealed partial class SitePageBuilder
 
     private void AddRecord(Table table, ReadOnlyMemory<byte> stored, IChangeIterator iterator)
     {
-        // The site from which a record came gets it back only on request (the echo), in case it has lost it. A local
-        // write has the sender 0.
-        var sender = SharedRecord.SenderOf(stored.Span);
-        var sendsEcho = SendsEcho;
-#if CHAOS
-        sendsEcho &= !Mutant.Is(SiteMutants.NoEcho);
-#endif
-        if (!sendsEcho && sender != 0 && sender == _requesterId)
+        if (IsUnwantedEcho(stored))
         {
             return;
         }
 
         var record = SharedRecord.Read(stored);
         var row = _rows.Get(table.Name, record.Key.Span, iterator.Revision);
-        var deltaBase = IsWorthDelta(record, stored.Length) ? iterator.ReadBefore() : null;
+        var previousForDelta = IsWorthDelta(record, stored.Length) ? iterator.ReadBefore() : null;
 
         // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
         // which is then taken from the row's lease. The site needs both.
         var complete = WithExpiryFromLease(record.WithValue(row?.Value), row, iterator.Revision);
-        Add(SiteChangeKind.Row, table, complete, deltaBase);
+        Add(SiteChangeKind.Row, table, complete, previousForDelta);
         if (AcceptsLostVersionUpdates)
         {
             AddDropsOfAgreedVersions(table, record);
         }
+    }
+
+    /// <summary>
+    /// The site from which a record came gets it back only on request (the echo), in case it has lost it.
+    /// </summary>
+    private bool IsUnwantedEcho(ReadOnlyMemory<byte> stored)
+    {
+        // A local write has the sender 0.
+        var sender = SharedRecord.SenderOf(stored.Span);
+        var sendsEcho = SendsEcho;
+#if CHAOS
+        sendsEcho &= !Mutant.Is(SiteMutants.NoEcho);
+#endif
+        return !sendsEcho && sender != 0 && sender == _requesterId;
     }
 
     /// <summary>
@@ -105,8 +112,9 @@ internal sealed partial class SitePageBuilder
         SendsDeltas && record.Versions.Merged is { IsBranched: true } && storedLength >= RecordDelta.MinBaseLength;
 
     /// <summary>
-    /// An agreed version was dropped here because a concurrent, later one has the same value, which is no conflict. The
-    /// site may have got the writes in another order, and stored that version as lost. So it is told to drop it.
+    /// Concurrent writes of the same value are no conflict: the merge drops the earlier one, and lists it in
+    /// <c>Agreed</c>. The site may have got the writes in another order, and stored that version as lost. So it is told
+    /// to drop it.
     /// </summary>
     private void AddDropsOfAgreedVersions(Table table, SharedRecord record)
     {
@@ -118,10 +126,10 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Adds a lost version, with the kind that tells the site whether to check it first.</summary>
     /// <remarks>
-    /// The usual kind is <c>Lost</c>. The site skips it if its row has already replaced that version, so that a dropped
-    /// one does not return. That check is wrong for a version which this site got in a table copy from a third site. A
-    /// copy has all rows before the lost versions, so the row would always arrive first, and the site would skip a
-    /// version that it has never had. Such a version gets the kind <c>CopiedLost</c>, which is not checked.
+    /// The usual kind is <c>Lost</c>. The site skips such a version if its row has already replaced it, so that one
+    /// which it has dropped does not return. But if this site has copied a table from a third site, its log has all of
+    /// the copy's rows before its lost versions. The site would then skip versions that it has never had. So those get
+    /// the kind <c>CopiedLost</c>, which is not checked.
     /// </remarks>
     private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
     {

@@ -20,6 +20,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// changes of B, and reports how far it has them. That is a relayed position.</item>
 /// </list>
 /// A position names its site by the lineage: the site's first id, whose upper 32 bits are a hash of the site's name.
+/// A <see cref="SiteRow"/> has the <c>Id</c> 0 and no lineage until its site has responded for the first time.
 /// </remarks>
 internal sealed class SiteProgress
 {
@@ -41,7 +42,8 @@ internal sealed class SiteProgress
             .Concat(_links.Select(static link => link.Site.Name))
             .ToHashSet(StringComparer.Ordinal);
 
-        // A hash can't be reversed, so try each known name on each lineage.
+        // Operators and table definitions know a site by its name, and positions by its lineage. The hash in a lineage
+        // can't be reversed, so try each known name on it.
         foreach (var position in _links.SelectMany(static link => link.Positions))
         {
             if (names.FirstOrDefault(name => IsNamed(position.Lineage, name)) is { } name)
@@ -71,16 +73,13 @@ internal sealed class SiteProgress
         }
 
         var relayed = ImmutableArray.CreateBuilder<SitePosition>();
-        foreach (var site in SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0))
+        var thirdSites = SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0);
+        foreach (var third in thirdSites)
         {
-            var common = tables.Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
-            if (common.Count > 0)
+            var tablesOfAllThree = tables.Where(table => table.Definition.Sites.Contains(third.Name)).ToList();
+            if (tablesOfAllThree.Count > 0)
             {
-                // Mark is the link's position. Revision 0 is reported instead while the link skips any of the common
-                // tables. While the link is idle, its last position before that (IdleSince) is reported. Otherwise each
-                // stored position would make the requester store one too, and idle sites would never rest.
-                var mark = common.TrueForAll(new Link(site).Follows) ? site.IdleSince ?? site.Mark : null;
-                relayed.Add(new SitePosition(site.Lineage, site.Id, mark?.Revision ?? 0, mark?.Time ?? 0));
+                relayed.Add(PositionToRelay(third, tablesOfAllThree));
             }
         }
 
@@ -103,7 +102,7 @@ internal sealed class SiteProgress
         var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
         {
-            if (NameOf(position.Lineage) is { } name && Counts(name) && !HasArrived(position, shared))
+            if (NameOf(position.Lineage) is { } name && MayWriteTable(name) && !HasArrived(position, shared))
             {
                 return name;
             }
@@ -111,13 +110,28 @@ internal sealed class SiteProgress
 
         return null;
 
-        bool Counts(string site) => shared is null || shared.Definition.Sites.Contains(site);
+        bool MayWriteTable(string site) => shared is null || shared.Definition.Sites.Contains(site);
+    }
+
+    /// <summary>How far this site has a third site's changes of the given tables.</summary>
+    private static SitePosition PositionToRelay(SiteRow third, List<Table> tables)
+    {
+        if (!tables.TrueForAll(new Link(third).Follows))
+        {
+            // The link skips the changes of some table, so its position promises nothing.
+            return new SitePosition(third.Lineage, third.Id, Revision: 0, Time: 0);
+        }
+
+        // Mark is the link's position. While the third site is idle, the last position before that (IdleSince) is
+        // reported. Otherwise each stored position would make the requester store one too, and no site would ever rest.
+        var mark = third.IdleSince ?? third.Mark;
+        return new SitePosition(third.Lineage, third.Id, mark?.Revision ?? 0, mark?.Time ?? 0);
     }
 
     /// <summary>Whether a lineage belongs to the site with this name.</summary>
     private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
 
-    /// <summary>A site that has never responded is known by its name alone.</summary>
+    /// <summary>Finds a lineage's site among those that have never responded, by the hash of its name.</summary>
     private string? NameOfNewLink(ulong lineage) =>
         Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
 

@@ -12,8 +12,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// There are two cases:
 /// <list type="bullet">
 /// <item>A rollback: the disks are older, and the other site has transactions that this one has lost.</item>
-/// <item>Stranded writes: this site has meanwhile run on an older copy, which lacked some of the writes here. A merge
-/// could discard those. The other run has left an <see cref="OriginReturn"/> (a "return") at the other sites.</item>
+/// <item>Stranded writes: the disks are newer. This site has meanwhile run on an older copy, which lacked some of the
+/// writes here, so a merge could discard those. Once a run (a start of the cluster) has caught up, it tells the other
+/// sites from which revision it started. That record is an <see cref="OriginReturn"/>, here called a return.</item>
 /// </list>
 /// </summary>
 /// <remarks>
@@ -79,7 +80,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         CancellationToken stop
     )
     {
-        var (known, newReturns) = FindNewReturns(shown);
+        var (allReturns, newReturns) = FindNewReturns(shown);
         if (newReturns.Count == 0)
         {
             return false;
@@ -93,39 +94,41 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         if (ofOtherRuns.Count > 0)
         {
             await CatchUpAsync(stop);
-            if (HasStrandedWrites(known, ofOtherRuns))
+            if (HasStrandedWrites(allReturns, ofOtherRuns))
             {
-                await TakeNewIdAsync(known.AddTo(BuildNewIdentity(self, isStranded: true)), stop);
+                // AddTo makes a transaction store the list of returns too.
+                await TakeNewIdAsync(allReturns.AddTo(BuildNewIdentity(self, isStranded: true)), stop);
                 return true;
             }
         }
 
-        _ = await local.ProposeAsync(known.AddTo(new Transaction(Requires: [], If: [], Then: [], Else: [])), stop);
+        var storeReturns = allReturns.AddTo(new Transaction(Requires: [], If: [], Then: [], Else: []));
+        _ = await local.ProposeAsync(storeReturns, stop);
         return false;
     }
 
     /// <returns>The stored returns united with those in the head; and those of them that are not stored yet.</returns>
-    private (KnownReturns Known, List<OriginReturn> New) FindNewReturns(ImmutableArray<OriginReturn> shown)
+    private (KnownReturns All, List<OriginReturn> New) FindNewReturns(ImmutableArray<OriginReturn> shown)
     {
         using var rows = local.Store.Read();
         var stored = KnownReturns.Read(rows);
-        var known = stored.With(shown);
-        return (known, [.. known.All.Except(stored.All)]);
+        var united = stored.With(shown);
+        return (united, [.. united.All.Except(stored.All)]);
     }
 
-    private bool HasStrandedWrites(KnownReturns known, List<OriginReturn> ofOtherRuns)
+    private bool HasStrandedWrites(KnownReturns allReturns, List<OriginReturn> ofOtherRuns)
     {
         using var rows = local.Store.Read();
 
         // Only a write that all sites have confirmed is safe. If just one site has it, a write of the other run may
-        // have replaced it there since. MayLackEarlier says that the list is full, so that older returns may have been
-        // dropped. StrandsWrites then checks all unconfirmed writes.
-        var confirmed = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
+        // have replaced it there since.
+        var confirmedByAll = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
         return ofOtherRuns.Exists(one =>
-            one.StrandsWrites(rows, local.Definitions, confirmed, mayHideEarlier: known.MayLackEarlier(one))
+            one.StrandsWrites(rows, local.Definitions, confirmedByAll, mayHideEarlier: allReturns.MayLackEarlier(one))
         );
     }
 
+    /// <summary>Waits until this node has applied all that its own cluster has committed.</summary>
     private async Task CatchUpAsync(CancellationToken stop)
     {
         using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
@@ -137,8 +140,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 
     private async Task TakeNewIdAsync(Transaction newIdentity, CancellationToken stop)
     {
-        // This site may have lost the latest versions of the rows whose home it is, so their writes must wait until it
-        // has caught up. Block them first: once the id is new, no page shows the rollback any more.
+        // This site may have lost the latest versions of the rows that only it may write (whose home it is). Block
+        // their writes first, because once the id is new, no page shows the rollback any more.
         await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(newIdentity, stop);
     }
@@ -153,32 +156,34 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             throw new LinkException(LinkReason.Starting, "this site has taken a new id meanwhile");
         }
 
-        // A new id is generated below only if the stored cluster id differs from the current one, as after a
-        // restore. Inverting the stored one's bits makes it differ. SetBackTime raises the warning for operators.
-        var asIfRestored = current with
-        {
-            Cluster = ~current.Cluster,
-            SetBackTime = local.Now,
-        };
-        var identity = OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored);
+        var identity = WithNewId(current, self.Name) with { HasStrandedWrites = isStranded };
+        var write = identity.ToConditionalWrite(rows);
 
-        // The transaction writes the site's row, unless that has changed since it was read. It must suspend the links
-        // too, because the other sites copy the tables as soon as they see the new id.
-        var write = (identity with { HasStrandedWrites = isStranded }).ToConditionalWrite(rows);
-        var suspended = isStranded ? SiteRow.ReadAll(rows).Others : [];
-        var suspensions = suspended.Select(static site => (site with { IsSuspended = true }).ToPut());
+        // With stranded writes, the same transaction must suspend the links. The other sites would otherwise copy the
+        // tables as soon as they see the new id.
+        var sitesToSuspend = isStranded ? SiteRow.ReadAll(rows).Others : [];
+        var suspensions = sitesToSuspend.Select(static site => (site with { IsSuspended = true }).ToPut());
         return write with { Then = [.. write.Then, .. suspensions] };
+    }
+
+    /// <summary>The identity as after a restore. <c>SetBackTime</c> raises the warning for operators.</summary>
+    private OwnSite WithNewId(OwnSite current, string name)
+    {
+        // OwnSite.For recognizes a restore by a stored cluster id that differs from the current one. Any other value
+        // will do, and the result has the current one again.
+        var otherCluster = ~current.Cluster;
+        var asIfRestored = current with { Cluster = otherCluster, SetBackTime = local.Now };
+        return OwnSite.For(name, cluster: current.Cluster, known: asIfRestored);
     }
 
     /// <summary>Whether the other site knows of a transaction of this site that is missing here.</summary>
     private bool ShowsLostTransaction(PageHead head)
     {
         using var rows = local.Store.Read();
+        var hasLostChangeOfId = head.IsIdRetired == true;
+        var lacksConfirmedRevision = head.Confirmed > rows.Position.Revision;
 
-        // Three signs: the transaction that replaced this site's id is lost; the confirmed revision is missing here;
-        // or it has another timeline or time. Only ConfirmedMark can show the last sign, and a head may lack it.
-        return head.IsIdRetired == true
-            || head.Confirmed > rows.Position.Revision
-            || head.ConfirmedMark?.IsLostIn(rows) == true;
+        // This site may also have written the confirmed revision anew, which only the mark can show.
+        return hasLostChangeOfId || lacksConfirmedRevision || head.ConfirmedMark?.IsLostIn(rows) == true;
     }
 }

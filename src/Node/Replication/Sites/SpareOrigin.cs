@@ -18,9 +18,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
 /// </para>
 /// <para>
-/// The origin in use is stored in the site's own row (<see cref="OwnSite"/>). At each poll the leader calls
-/// <see cref="AcquireAsync"/>, <see cref="ReleaseAsync"/> and <see cref="ShowChoiceAsync"/>, in that order. Writes wait
-/// for <see cref="IsSafe"/> on every node, which passes through these states once after its start:
+/// The site's own row (<see cref="OwnSite"/>) has the <c>Origin</c> in use, the <c>UsualOrigin</c>, and the revision of
+/// the switch, <c>SpareSince</c>. At each poll the leader calls <see cref="AcquireAsync"/>, <see cref="ReleaseAsync"/>
+/// and <see cref="ShowChoiceAsync"/>, in that order. Writes wait for <see cref="IsSafe"/> on every node, which passes
+/// through these states once after its start:
 /// </para>
 /// <code>
 /// undecided  Writes wait. This ends when the node finds that a leader has chosen the origin (RestartEvidence), or
@@ -50,10 +51,10 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>The last term in which <see cref="ShowChoiceAsync"/> has rewritten the row.</summary>
     private long _choiceShownInTerm;
 
-    /// <summary>Completes in the last of the three states.</summary>
+    /// <summary>Completes when this node reaches the state "decided".</summary>
     public Task WritesMayPass => _writesMayPass.Task;
 
-    /// <summary>Whether writes are waiting for the first responses of the other sites.</summary>
+    /// <summary>Whether this node is in the state "switched".</summary>
     public bool IsWaitingForSites => _switchedAt is not null && !WritesMayPass.IsCompleted;
 
     /// <summary>
@@ -85,27 +86,6 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return isNoSite;
     }
 
-    /// <summary>
-    /// Runs once at the start, and only with <c>--strict-homes</c>, where a needless spare origin would block writes.
-    /// In an idle cluster, no new write tells this node that only it has restarted. So each leader rewrites the site's
-    /// row once (<see cref="ShowChoiceAsync"/>). This finds the term of the current leader, to recognize that write.
-    /// </summary>
-    public Task FindLiveLeaderAsync(CancellationToken stop) =>
-        blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
-
-    /// <summary>
-    /// Rewrites the site's row unchanged, once in each term, to show that this leader has chosen its origin.
-    /// </summary>
-    public async Task ShowChoiceAsync(CancellationToken stop)
-    {
-        var term = local.Consensus.LedTerm;
-        if (blocksHomes && IsSupported && term != _choiceShownInTerm && FindRewrite() is { } rewrite)
-        {
-            await local.WriteOriginAsync(rewrite, stop);
-            _choiceShownInTerm = term;
-        }
-    }
-
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
     public async Task AcquireAsync(CancellationToken stop)
     {
@@ -114,6 +94,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return;
         }
 
+        // In the state "switched", only the timeout is left to check.
         if (_switchedAt is { } switchedAt)
         {
             if (local.Time.GetElapsedTime(switchedAt) >= _maxWait)
@@ -124,25 +105,28 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return;
         }
 
-        if (IsSupported)
+        if (!IsSupported)
         {
-            // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without
-            // any other site no spare origin would be chosen.
-            await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
-            if (FindAcquisition() is { } acquisition)
-            {
-                if (blocksHomes)
-                {
-                    await HomeManager.BlockWritesAsync(local, stop);
-                }
-
-                await local.WriteOriginAsync(acquisition, stop);
-                _switchedAt = local.Time.GetTimestamp();
-                return;
-            }
+            _ = _writesMayPass.TrySetResult();
+            return;
         }
 
-        _ = _writesMayPass.TrySetResult();
+        // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without any
+        // other site no spare origin would be chosen.
+        await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
+        if (FindAcquisition() is not { } acquisition)
+        {
+            _ = _writesMayPass.TrySetResult();
+            return;
+        }
+
+        if (blocksHomes)
+        {
+            await HomeManager.BlockWritesAsync(local, stop);
+        }
+
+        await local.WriteOriginAsync(acquisition, stop);
+        _switchedAt = local.Time.GetTimestamp();
     }
 
     /// <summary>
@@ -165,85 +149,33 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         }
     }
 
+    /// <summary>
+    /// Rewrites the site's row unchanged, once in each term, to show that this leader has chosen its origin. In an idle
+    /// cluster, no other write would tell a restarted node that the rest kept running. It is done only with
+    /// <c>--strict-homes</c>, where a needless switch to a spare origin would block writes.
+    /// </summary>
+    public async Task ShowChoiceAsync(CancellationToken stop)
+    {
+        var term = local.Consensus.LedTerm;
+        if (blocksHomes && IsSupported && term != _choiceShownInTerm && FindRewrite() is { } rewrite)
+        {
+            await local.WriteOriginAsync(rewrite, stop);
+            _choiceShownInTerm = term;
+        }
+    }
+
+    /// <summary>
+    /// Runs once at the start. It finds the current leader's term, by which this node recognizes the write of that
+    /// leader's <see cref="ShowChoiceAsync"/>.
+    /// </summary>
+    public Task FindLiveLeaderAsync(CancellationToken stop) =>
+        blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
+
     private Transaction? FindRewrite()
     {
         using var rows = local.Store.Read();
         return OwnSite.Read(rows)?.ToConditionalWrite(rows);
     }
-
-    /// <summary>
-    /// A link has a <c>CaughtUpHead</c> once it has reached the other site's newest revision. The fault <c>Starting</c>
-    /// only means that it has no result yet.
-    /// </summary>
-    private bool HasEachLinkCaughtUpOrFailed()
-    {
-        using var rows = local.Store.Read();
-        return SiteRow
-            .ReadAll(rows)
-            .Others.All(site =>
-                linkOf(site.Name) is { CaughtUpHead: not null } or { Fault.Reason: not LinkReason.Starting }
-            );
-    }
-
-    /// <summary>The transaction that ends the use of a spare origin; null if there is none, or it must stay.</summary>
-    private Transaction? FindRelease()
-    {
-        using var rows = local.Store.Read();
-        if (OwnSite.Read(rows) is not { } self || self.Origin == self.UsualOrigin)
-        {
-            return null;
-        }
-
-        // Wait for every linked site, even one that shares no table: the rollback may have erased the change that
-        // shared one with it.
-        var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
-        var hasHeardAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
-        if (!hasHeardAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
-        {
-            return null;
-        }
-
-        // If a table was redefined meanwhile, that may have removed a site with which this one never caught up. That
-        // site may come back with lost writes of the usual origin. So the usual origin is never safe again, and the
-        // spare one becomes the usual one.
-        var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
-        var usual = mayHaveDroppedSite ? self.Origin : self.UsualOrigin;
-        var release = (self with { Origin = usual, UsualOrigin = usual, SpareSince = null }).ToConditionalWrite(rows);
-
-        // The same transaction records the return to the usual origin. If newer disks of this site turn up later, they
-        // learn from that record that their unreplicated writes are at risk (see OriginReturn).
-        return !mayHaveDroppedSite && OriginReturn.Of(rows, self) is { } made
-            ? KnownReturns.Read(rows).With([made]).AddTo(release)
-            : release;
-    }
-
-    /// <summary>
-    /// Whether a table's sites or sharing may have changed after a revision. Blocking and unblocking its homes
-    /// (<c>Sharing.IsHeld</c>) also write the definition, and don't count.
-    /// </summary>
-    private bool WasRedefinedAfter(IRowReader rows, Table table, long revision)
-    {
-        if (table.Revision <= revision)
-        {
-            return false;
-        }
-
-        var isRetained = revision >= Math.Max(1, rows.OldestRevision);
-        var before = isRetained ? local.Definitions.Find(rows, table.Name, revision)?.Definition : null;
-        var now = table.Definition;
-        return before is null
-            || before.Sharing with { IsHeld = now.Sharing.IsHeld } != now.Sharing
-            || !before.Sites.SequenceEqual(now.Sites);
-    }
-
-    /// <summary>
-    /// Whether this site has caught up with every other site of a table. It is false while one of them has no link, so
-    /// removing a link does not end the wait. <c>CaughtUpHead</c> lists the tables whose changes have all arrived.
-    /// </summary>
-    private bool HasAllWritesOf(Table table, OwnSite self) =>
-        table.Definition.Sites.All(site =>
-            site == self.Name || linkOf(site)?.CaughtUpHead?.Tables.Any(remote => remote.Name == table.Name) == true
-        );
 
     /// <summary>
     /// The transaction that switches to a new spare origin. Null if there is no other site, or if only this node has
@@ -281,4 +213,81 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         var since = self.SpareSince ?? rows.Position.Revision;
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }
+
+    /// <summary>
+    /// A link has a <c>CaughtUpHead</c> once it has reached the other site's newest revision. The fault <c>Starting</c>
+    /// only means that it has no result yet.
+    /// </summary>
+    private bool HasEachLinkCaughtUpOrFailed()
+    {
+        using var rows = local.Store.Read();
+        return SiteRow
+            .ReadAll(rows)
+            .Others.All(site =>
+                linkOf(site.Name) is { CaughtUpHead: not null } or { Fault.Reason: not LinkReason.Starting }
+            );
+    }
+
+    /// <summary>The transaction that ends the use of a spare origin; null if there is none, or it must stay.</summary>
+    private Transaction? FindRelease()
+    {
+        using var rows = local.Store.Read();
+        if (OwnSite.Read(rows) is not { } self || self.Origin == self.UsualOrigin)
+        {
+            return null;
+        }
+
+        // Wait for every linked site, even one that shares no table: the rollback may have erased the change that
+        // shared one with it.
+        var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
+        var hasHeardAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
+        if (!hasHeardAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
+        {
+            return null;
+        }
+
+        // A table that was redefined since the switch may have lost a site with which this one never caught up. That
+        // site may come back with lost writes of the usual origin, so that origin is never safe again. The spare one
+        // takes its place.
+        var mayHaveDroppedSite = tables.Exists(table => WasRedefinedAfter(rows, table, self.SpareSince ?? 0));
+        if (mayHaveDroppedSite)
+        {
+            return (self with { UsualOrigin = self.Origin, SpareSince = null }).ToConditionalWrite(rows);
+        }
+
+        // The same transaction records the return to the usual origin. If newer disks of this site turn up later, they
+        // learn from that record that their unreplicated writes are at risk (see OriginReturn).
+        var release = (self with { Origin = self.UsualOrigin, SpareSince = null }).ToConditionalWrite(rows);
+        return OriginReturn.Of(rows, self) is { } originReturn
+            ? KnownReturns.Read(rows).With([originReturn]).AddTo(release)
+            : release;
+    }
+
+    /// <summary>
+    /// Whether a table's sites or sharing may have changed after a revision. Blocking and unblocking its homes
+    /// (<c>Sharing.IsHeld</c>) also write the definition, and don't count.
+    /// </summary>
+    private bool WasRedefinedAfter(IRowReader rows, Table table, long revision)
+    {
+        if (table.Revision <= revision)
+        {
+            return false;
+        }
+
+        var isRetained = revision >= Math.Max(1, rows.OldestRevision);
+        var before = isRetained ? local.Definitions.Find(rows, table.Name, revision)?.Definition : null;
+        var now = table.Definition;
+        return before is null
+            || before.Sharing with { IsHeld = now.Sharing.IsHeld } != now.Sharing
+            || !before.Sites.SequenceEqual(now.Sites);
+    }
+
+    /// <summary>
+    /// Whether this site has caught up with every other site of a table. It is false while one of them has no link, so
+    /// removing a link does not end the wait. <c>CaughtUpHead</c> lists the tables whose changes have all arrived.
+    /// </summary>
+    private bool HasAllWritesOf(Table table, OwnSite self) =>
+        table.Definition.Sites.All(site =>
+            site == self.Name || linkOf(site)?.CaughtUpHead?.Tables.Any(remote => remote.Name == table.Name) == true
+        );
 }

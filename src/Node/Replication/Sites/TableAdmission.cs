@@ -13,7 +13,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// its copy of that row would look like a new row, and return at A. So the join is blocked.
 /// </para>
 /// <para>
-/// It decides by each table's <see cref="TableLineage"/>. A sharing is one period in which one site shares the table,
+/// There are three reasons to block: the local table has such old rows, the other one has, or the other one may be a
+/// stale table that the rest of its sites have dropped.
+/// </para>
+/// <para>
+/// The evidence is each table's <see cref="TableLineage"/>. A sharing is one period in which one site shares the table,
 /// and has an id. In the example, A and B first shared under the ids A1 and B1, and B now starts B2. B's lineage has:
 /// <code>
 /// Base            B2       its current sharing
@@ -32,17 +36,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// <param name="self">This site's name.</param>
     public string? Reject(TablePair pair, string self)
     {
-        // Only a table's first join is checked. IsSameTable means that the two already have a sharing in common.
-        if (!pair.LocalLineage.IsNew || pair.LocalLineage.IsSameTable(pair.RemoteLineage))
-        {
-            return null;
-        }
-
-        // If the other site has copied the current local sharing, the tables are joined, and blocking comes too late.
-        // 0 stands for no copy, and is also the Base of a table that is not shared here.
-        var copiedLocalBase = pair.Advertised.CopiedRequesterBase;
-        var isAlreadyCopied = copiedLocalBase != 0 && copiedLocalBase == pair.LocalLineage.Base;
-        if (isAlreadyCopied)
+        if (HasJoinedAlready(pair))
         {
             return null;
         }
@@ -50,12 +44,27 @@ internal sealed class TableAdmission(LocalSite local)
         // A site that has no shared table of this name only copies the other one, so no two sets of rows meet.
         if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
         {
-            return RejectIfOfferMayBeStale(pair, self);
+            return RejectIfRemoteMayBeStale(pair, self);
         }
 
         return RejectOldLocalRows(pair, localDefinition, self)
             ?? RejectOldRemoteRows(pair)
-            ?? RejectIfOfferMayBeStale(pair, self);
+            ?? RejectIfRemoteMayBeStale(pair, self);
+    }
+
+    /// <summary>Whether it is too late to block. Only a table's first join is checked.</summary>
+    private static bool HasJoinedAlready(TablePair pair)
+    {
+        // IsSameTable means that the two have a sharing in common.
+        if (!pair.LocalLineage.IsNew || pair.LocalLineage.IsSameTable(pair.RemoteLineage))
+        {
+            return true;
+        }
+
+        // The tables are also joined if the other site has copied the current local sharing. It advertises the id of
+        // the one that it has copied, or 0 for none.
+        var copiedLocalBase = pair.Advertised.CopiedRequesterBase;
+        return copiedLocalBase != 0 && copiedLocalBase == pair.LocalLineage.Base;
     }
 
     // Whether a site has started a sharing. The upper 32 bits of a sharing's id are the hash of its site's name.
@@ -116,15 +125,16 @@ internal sealed class TableAdmission(LocalSite local)
     }
 
     /// <summary>
-    /// Blocks the join if the offered table may be a stale one, which the table's other sites have dropped. For
-    /// example, site A offers <c>orders</c> to this site, and lists C among its sites. If C advertises a different
-    /// <c>orders</c>, this site can't tell which one is current, and joins neither. If C has not responded yet, this
-    /// site waits for it only if this cluster replaces a lost one.
+    /// Blocks the join if the other site's table may be one that the rest of its sites have dropped. For example, site
+    /// A offers <c>orders</c> to this site, and lists C among its sites. If C advertises a different <c>orders</c>,
+    /// this site can't tell which one is current, and joins neither.
     /// </summary>
-    private string? RejectIfOfferMayBeStale(TablePair pair, string self)
+    private string? RejectIfRemoteMayBeStale(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
-        // MayJoin is the operator's override.
+
+        // A cluster that replaces a lost one has no memory of dropped tables. So it waits until all sites have
+        // responded, unless an operator overrides that.
         var mustHearFromAllSites = ReplacesLostSite(pair, self) && !pair.LocalLineage.MayJoin;
         var thirdSites = pair.RemoteDefinition.Sites.Where(site => site != self && site != pair.RemoteSite);
         foreach (var thirdSite in thirdSites)
@@ -176,9 +186,8 @@ internal sealed class TableAdmission(LocalSite local)
             return true;
         }
 
-        // A new table normally does not compete, or two new tables that are about to join would wait for each other.
-        // The exception: the third site was once part of the offered table, so its new one may be meant to replace
-        // that. If this site has no table yet, it could copy either, and can't tell which is right.
+        // The third table is new, and normally about to join the offered one. But if its site has left the offered
+        // table earlier, it may be meant as a replacement. A site without a table of its own could then copy either.
         return pair.LocalDefinition is null && third.WasPartOf(offered);
     }
 }

@@ -31,14 +31,10 @@ internal sealed class TableLists
         var last = LastListOf(site);
         var otherSharings = head.SharedWithOthersOnly ?? [];
         var hasSameOtherSharings = last is not null && last.SharedWithOthersOnly.SequenceEqual(otherSharings);
-        var list = last;
-        if (list is null || !hasSameOtherSharings || !list.Tables.SequenceEqual(head.Tables))
-        {
-            // The list has changed, so it gets a new id. That is random, because the receiver may ask any node of this
-            // site next, and must not match another node's list by chance.
-            list = new TableList(SiteIds.New(site), head.Tables, otherSharings);
-            _last[site] = list;
-        }
+        var list =
+            last is not null && hasSameOtherSharings && last.Tables.SequenceEqual(head.Tables)
+                ? last
+                : CacheNewList(site, head.Tables, otherSharings);
 
         // The receiver does not have the list that was last sent from this node, so it gets the complete head.
         if (last is null || last.Id != cachedByReceiver)
@@ -46,6 +42,7 @@ internal sealed class TableLists
             return head with { List = list.Id };
         }
 
+        // The receiver has the last list, so it gets a delta. That is empty if the list is still current.
         var isUnchanged = list.Id == cachedByReceiver;
         if (isUnchanged)
         {
@@ -95,6 +92,21 @@ internal sealed class TableLists
         }
 
         return head;
+    }
+
+    /// <summary>
+    /// On the sender: remembers a changed list under a new id. That is random, because the receiver may ask any node of
+    /// this site next, and must not match another node's list by chance.
+    /// </summary>
+    private TableList CacheNewList(
+        string site,
+        ImmutableArray<AdvertisedTable> tables,
+        ImmutableArray<OtherSharing> otherSharings
+    )
+    {
+        var list = new TableList(SiteIds.New(site), tables, otherSharings);
+        _last[site] = list;
+        return list;
     }
 
     /// <summary>The tables after a delta, ordered by name like those of a complete head.</summary>
